@@ -8,17 +8,23 @@ const allowedImports = {
   convert: ['core'],
   ui: ['api', 'core'],
   api: ['engine', 'backends', 'host', 'convert', 'ports', 'core'],
-  cli: ['api', 'ui', 'convert', 'ports', 'core'],
-  worker: ['api', 'ui', 'ports', 'core'],
-  library: ['api', 'ui', 'core'],
+  operations: ['api', 'ui', 'engine', 'backends', 'host', 'convert', 'ports', 'core'],
+  cli: ['operations', 'api', 'ui', 'convert', 'ports', 'core'],
+  worker: ['operations', 'api', 'ui', 'ports', 'core'],
+  library: ['operations', 'api', 'ui', 'core'],
 };
+
+/** The declarations of the operations. They import only each other, and every layer may import them. */
+const specs = 'operations/(define|fields|specs|command-line|[^/]+/spec)\\.ts$';
+
+const views = '^src/operations/(render|.*[/-]view)\\.ts$';
 
 const directions = Object.entries(allowedImports).map(([layer, targets]) => ({
   name: `${layer}-imports`,
   severity: 'error',
   comment: `${layer} imports only itself${targets.map((target) => `, ${target}`).join('')}`,
   from: { path: `^src/${layer}/` },
-  to: { path: '^src/', pathNot: `^src/(${[layer, ...targets].join('|')})/` },
+  to: { path: '^src/', pathNot: `^src/((${[layer, ...targets].join('|')})/|${specs})` },
 }));
 
 /** Packages that are slow to load or easy to misuse, each with the only module that may import it. */
@@ -46,13 +52,30 @@ module.exports = {
     ...directions,
     ...wrappedPackages,
     {
+      name: 'specs-stand-alone',
+      severity: 'error',
+      from: { path: `^src/${specs}` },
+      to: { pathNot: `^src/${specs}` },
+    },
+    {
+      name: 'only-views-render',
+      severity: 'error',
+      from: { path: '^src/operations/', pathNot: `${views}|^src/operations/perform\\.ts$` },
+      to: { path: `^src/ui/|${views}` },
+    },
+    {
+      name: 'selection-has-one-entry',
+      severity: 'error',
+      from: { path: '^src/', pathNot: '^src/api/selection/' },
+      to: { path: '^src/api/selection/', pathNot: '/selection\\.ts$' },
+    },
+    {
       name: 'core-packages',
       severity: 'error',
       comment: 'core may import only these packages, and of Node.js only node:path',
       from: { path: '^src/core/' },
       to: {
-        pathNot:
-          '^((node:)?path$|src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|diff|damerau-levenshtein|ignore|picomatch|semver|string-width|fast-json-stable-stringify|ipaddr\\.js)/)',
+        pathNot: `^((node:)?path$|src/core/|src/${specs}|qemu/.*\\.json$|node_modules/(zod|yaml|diff|damerau-levenshtein|ignore|picomatch|semver|string-width|fast-json-stable-stringify|ipaddr\\.js)/)`,
       },
     },
     {
@@ -74,22 +97,33 @@ module.exports = {
     {
       name: 'compose-alone-builds',
       severity: 'error',
-      from: { path: '^src/api/', pathNot: '^src/api/(compose|compose-state|adapters|remote/adapters)\\.ts$' },
+      from: {
+        path: '^src/(api|operations)/',
+        pathNot: '^src/(api/(compose|compose-state|adapters)|operations/remote/adapters)\\.ts$',
+      },
       to: { path: '^src/(host|backends)/' },
     },
     {
       name: 'library-imports-types',
       severity: 'error',
-      comment: "the library runs in the user's process, so it loads only itself, the version check and Node.js modules",
+      comment:
+        "the library runs in the user's process, so it loads only itself, the specs, the version check and Node.js modules",
       from: { path: '^src/library/' },
-      to: { pathNot: '^src/(library/|core/spec/node-version\\.ts$)', dependencyTypesNot: ['type-only', 'core'] },
+      to: {
+        pathNot: `^src/(library/|${specs}|core/spec/node-version\\.ts$)`,
+        dependencyTypesNot: ['type-only', 'core'],
+      },
     },
     {
-      name: 'ui-imports-api-types',
+      name: 'views-import-types',
       severity: 'error',
-      comment: 'ui renders the results of operations and never calls an operation',
-      from: { path: '^src/ui/' },
-      to: { path: '^src/api/', dependencyTypesNot: ['type-only'] },
+      comment: 'ui and the views render the results of operations, and never call an operation',
+      from: { path: `^src/ui/|${views}` },
+      to: {
+        path: '^src/(api|operations|engine)/',
+        pathNot: `^src/${specs}|${views}`,
+        dependencyTypesNot: ['type-only'],
+      },
     },
     { name: 'not-to-test', severity: 'error', from: { path: '^src/' }, to: { path: '^test/' } },
     {

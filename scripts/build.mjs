@@ -223,7 +223,7 @@ async function build() {
   const declarations = ['public-api.ts', 'generated-types.ts'].map((name) =>
     readFileSync(join(root, 'src', 'library', name), 'utf8'),
   );
-  await writeFile(join(root, 'dist', 'library.d.cts'), declarations.join('\n'));
+  await writeFile(join(root, 'dist', 'library.d.cts'), declarations.join('\n').replace(/^import .*\n/mu, ''));
   for (const { name } of executables) await chmod(join(root, 'dist', `${name}.cjs`), 0o755);
   compile(loader);
   linkForNpx();

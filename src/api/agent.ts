@@ -7,7 +7,7 @@ import { forwardsAgent } from '../core/spec/sessions.ts';
 import { composeSshAgent } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import { loadManifest } from './manifest.ts';
-import { userSshConfig } from './operations/connections.ts';
+import { userSshConfig } from './user-ssh-config.ts';
 
 export type Caller = Pick<OperationContext, 'env' | 'cwd' | 'signal'>;
 

@@ -4,10 +4,9 @@ import { listVms } from '../backends/qemu/process/process-table.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { readImageOverride } from '../core/manifest/image-override.ts';
 import type { ShareServer } from '../core/shares/model.ts';
-import type { SshConfigPorts } from '../engine/commands/guests/access.ts';
 import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
 import { realPath } from '../host/files/fs.ts';
-import { createNewFiles, createManifestFiles } from '../host/files/inputs.ts';
+import { createManifestFiles, createNewFiles } from '../host/files/inputs.ts';
 import { createSshConfigFiles } from '../host/ssh/config.ts';
 import { directories, labRegistry } from '../host/state/lab-registry.ts';
 import { userHome } from '../host/state/layout.ts';
@@ -26,6 +25,7 @@ import {
   packageRoot,
   type ReadOnlyPorts,
 } from './environment.ts';
+import type { SshConfigPorts } from './guest-access.ts';
 import { version } from './version.ts';
 
 export { findDependencyDirectories, findProjectFiles, readProjectFiles } from '../host/files/project-files.ts';
@@ -73,7 +73,7 @@ function otherLabs({ env, cwd, selected }: LabLocation): OtherLabs {
   return {
     read,
     async ofOtherCheckouts() {
-      const { labsOfOtherCheckouts } = await import('./selection/checkouts.ts');
+      const { labsOfOtherCheckouts } = await import('./selection/selection.ts');
       const found = [];
       for (const { name, home } of selected ? await labsOfOtherCheckouts(env, { ...selected, manifest: null }) : []) {
         const lab = await read(home);

@@ -1,11 +1,10 @@
 // The context of an operation: everything that it needs and that cannot be part of a request.
-import { ok, type Result, type Failure } from '../core/errors/result.ts';
+import { type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { RecordedEvent } from '../core/state/model.ts';
-import { type SshConfigPorts, type GuestAccess } from '../engine/commands/guests/access.ts';
-import type { NodeOutput } from '../engine/commands/guests/exec.ts';
 import type { ListedVm } from '../ports/backend.ts';
 import type { StateStore } from '../ports/state.ts';
-import { type Environment, type LabPorts, type ReadOnlyPorts, type SelectedLab } from './environment.ts';
+import type { Environment, LabPorts, ReadOnlyPorts, SelectedLab } from './environment.ts';
+import type { GuestAccess, NodeOutput, SshConfigPorts } from './guest-access.ts';
 
 /** Ports are built on demand. They carry the caller's event sink, approver and streams. */
 export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'signal'> {

@@ -1,18 +1,18 @@
 // Evaluates a Vagrantfile and translates it. Nothing is written.
 import { basename, dirname, join } from 'node:path';
+import type { Overrides } from '../convert/vagrant/project.ts';
+import { answerSchema, type Provider, type RecorderRequest, type Recording } from '../convert/vagrant/recording.ts';
+import { withoutPrivateKeys } from '../convert/vagrant/secrets.ts';
+import { translate, type Translation } from '../convert/vagrant/translate.ts';
 import { parseJson } from '../core/base/schema.ts';
 import { lastLine } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { maxManagedHosts } from '../core/manifest/validate.ts';
 import { needsHostIds } from '../core/shares/access.ts';
-import type { Overrides } from '../convert/vagrant/project.ts';
-import { answerSchema, type Provider, type RecorderRequest, type Recording } from '../convert/vagrant/recording.ts';
-import { withoutPrivateKeys } from '../convert/vagrant/secrets.ts';
-import { translate, type Translation } from '../convert/vagrant/translate.ts';
 import { inspectPath, isTrackedByGit, listLinks, listNames, runRuby, withEmptyDirectory } from './adapters.ts';
 import { probeShareServer, userHome } from './compose.ts';
 import { type Environment, packageRoot } from './environment.ts';
-import { findCheckout } from './selection/project.ts';
+import { findCheckout } from './selection/selection.ts';
 
 const defaultTimeoutSeconds = 10;
 /** The recorder ends itself and names the line. The kill is for a file that blocks it. */

@@ -2,14 +2,15 @@
 import { basename, isAbsolute, resolve } from 'node:path';
 import { isBelow } from '../core/base/paths.ts';
 import { type Checkout, knownCheckouts, withClonedCheckouts } from '../core/checkouts/model.ts';
-import { fail, failure, type Failure, ok, type Result, type Failed, usageError } from '../core/errors/result.ts';
+import { fail, type Failed, failure, type Failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { describeDefaultUserSettings } from '../core/guest/cloud-config.ts';
 import { type UserData, userDataKind } from '../core/guest/cloud-init.ts';
+import type { LabHost } from '../core/guest/ssh.ts';
 import { normalizeImage } from '../core/image/selector.ts';
 import type { Notice } from '../core/manifest/diagnostics.ts';
 import { imageVariable } from '../core/manifest/image-override.ts';
 import { parseManifest } from '../core/manifest/inventory.ts';
-import type { LoadedManifest, ManifestLocation } from '../core/manifest/loaded.ts';
+import type { LoadedManifest, ManifestLocation, ManifestOptions } from '../core/manifest/loaded.ts';
 import { type ResolvedLab, type ResolvedNode, withUserData } from '../core/manifest/model.ts';
 import { suggestConversion } from '../core/manifest/real-inventory.ts';
 import { resolveManifest } from '../core/manifest/resolve.ts';
@@ -21,11 +22,11 @@ import { type SharedDirectory, withSharePaths } from '../core/shares/paths.ts';
 import { namesOf, type ShareSpec } from '../core/spec/spec.ts';
 import { existingNodeNames, recordedGroups, restrictGroups } from '../core/state/groups.ts';
 import type { Operation } from '../core/state/model.ts';
-import type { LabHost } from '../engine/commands/guests/access.ts';
 import type { ManifestFiles } from '../ports/host.ts';
 import type { StateStore } from '../ports/state.ts';
-import type { ReadOnlyPorts } from './environment.ts';
 import { checkLocalPlays } from './ansible/local-plays.ts';
+import type { OperationContext } from './context.ts';
+import type { ReadOnlyPorts } from './environment.ts';
 
 /** The machine whose directories the shares name. Without `home`, a path below `~` stays as it is. */
 interface ShareServer {
@@ -266,7 +267,7 @@ export async function lastManifest(store: StateStore): Promise<{
   savedCopy: string | null;
   operation: Pick<Operation, 'id' | 'startedAt'>;
 } | null> {
-  const { findOperations } = await import('../engine/commands/state/history.ts');
+  const { findOperations } = await import('../engine/inspect/history.ts');
   const history = await findOperations({ store });
   for (const { operation, inputs } of history.ok ? history.value.operations : []) {
     if (operation.manifest !== null) return { ...operation.manifest, savedCopy: inputs, operation };
@@ -337,4 +338,13 @@ function expandOnServer({ name, home }: ShareServer, path: string, refuse: Share
   return refuse(
     `a share of this lab is a directory on ${name}, so its path must be absolute or start with ~/. To send a checkout from this machine, add private: true. For other files, use a copy step`,
   );
+}
+
+/** See `lastManifestPath`. */
+export async function findManifestPath(context: OperationContext): Promise<Result<ManifestOptions>> {
+  const ports = context.readOnlyPorts();
+  if (!ports.ok) return ports;
+  const image = (await lastManifest(ports.value.store))?.image;
+  const file = await lastManifestPath(ports.value, context.cwd, context.selected?.project);
+  return ok({ file, ...(image !== undefined && { image }) });
 }

@@ -4,8 +4,7 @@ import { isAtOrBelow } from '../core/base/paths.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { directories } from './compose.ts';
 import type { OperationContext } from './context.ts';
-import { firstManifest, readWorkdirs, workdirsOf } from './selection/project.ts';
-import { isInPlace } from './selection/records.ts';
+import { firstManifest, isInPlace, readWorkdirs, workdirsOf } from './selection/selection.ts';
 
 /**
  * Fails if a node shares a path of the project that another directory has taken, or if its work directory lies outside

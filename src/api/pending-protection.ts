@@ -10,8 +10,7 @@ import { directories } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import type { LabPorts } from './environment.ts';
 import { isAbsentManifest, lastManifest, loadManifest } from './manifest.ts';
-import { findCheckout, firstManifest } from './selection/project.ts';
-import { isInPlace, readLabs } from './selection/records.ts';
+import { findCheckout, firstManifest, isInPlace, readLabs } from './selection/selection.ts';
 
 interface Query {
   readonly scope: readonly string[] | null;
@@ -120,4 +119,10 @@ async function projectManifests(
   if (!isGone && labs.ok && labs.value.mainOf(project)?.name !== name) return [];
   const manifest = await firstManifest([project]);
   return manifest === null ? [] : [manifest];
+}
+
+/** An invalid manifest protects no node, because it must not keep a user from repairing a lab. */
+export async function protectedByManifest(ports: LabPorts, context: OperationContext): Promise<readonly string[]> {
+  const pending = await readPendingProtection(ports, { scope: null, context });
+  return pending.ok ? pending.value.protectedNodes : [];
 }

@@ -1,5 +1,6 @@
 // Reads the files that the steps and guest settings of a manifest name. Executes nothing.
 import { basename, dirname, relative, resolve } from 'node:path';
+import { pathsInArguments, playbookSettings } from '../core/ansible/playbook-arguments.ts';
 import { isAtOrBelow } from '../core/base/paths.ts';
 import { gitDirectoryFilter, type ShareFiles } from '../core/copy/shares.ts';
 import { manifestPart, type PlaybookInputs } from '../core/copy/template-key.ts';
@@ -9,12 +10,10 @@ import type { LoadedManifest } from '../core/manifest/loaded.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
 import type { Provisioning } from '../core/provision/model.ts';
 import type { Part } from '../core/provision/parts.ts';
-import { pathsInArguments, playbookSettings } from '../core/ansible/playbook-arguments.ts';
 import { filePart, prepareProvisioning, type StepFile } from '../core/provision/prepare.ts';
 import type { HostEnvironment } from '../core/provision/settings.ts';
 import { copyOptions, directorySource, type FileTree, runsOnControl, sentTree } from '../core/provision/trees.ts';
 import type { ShareSpec } from '../core/spec/spec.ts';
-import type { StepFiles } from '../engine/commands/copies/cache-key.ts';
 import { digestPolicy, readAnsiblePolicy } from './ansible/policy.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import type { AppliedSpecs } from './manifest.ts';
@@ -311,4 +310,11 @@ async function readCaFiles(
     certificates.set(written, pem.value);
   }
   return ok(certificates);
+}
+
+export interface StepFiles {
+  readonly provisioning: Provisioning;
+  /** By step name. Lacks the playbooks that declare no inputs. */
+  readonly playbooks: ReadonlyMap<string, PlaybookInputs>;
+  readonly shares?: readonly ShareFiles[];
 }

@@ -12,7 +12,7 @@ import { directories } from './compose.ts';
 import type { OperationContext } from './context.ts';
 import type { ReadOnlyPorts } from './environment.ts';
 import { lastManifest, lastManifestPath, loadManifest } from './manifest.ts';
-import { firstManifest } from './selection/project.ts';
+import { firstManifest } from './selection/selection.ts';
 
 type Share = Pick<WorkdirShare, 'host' | 'guest'>;
 

@@ -1,13 +1,13 @@
 // The `git-remote-paddock` executable, which Git runs for a URL that starts with `paddock::`.
 import { readSync } from 'node:fs';
-import { openContext } from '../api/open-context.ts';
-import { operations } from '../api/operations.ts';
-import { withLabAdvice } from '../api/selection/advice.ts';
-import { chooseLab } from '../api/selection/lab-choice.ts';
+import { chooseLab } from '../api/selection/selection.ts';
 import { attempt } from '../core/base/primitives.ts';
 import { oneLine } from '../core/base/text.ts';
 import { usageError } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import { operations } from '../operations/call.ts';
+import { withLabAdvice } from '../operations/labs/advice.ts';
+import { openContext } from '../operations/open-context.ts';
 import { commandFailureJson, failureLines } from '../ui/errors.ts';
 import { eventLine } from '../ui/progress.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';

@@ -1,28 +1,19 @@
 // Reads the node, the command and the variables from the arguments of `ssh` and `exec`, and explains common mistakes.
 import { labRegistry } from '../api/compose.ts';
 import type { OperationContext } from '../api/context.ts';
-import { operations, type RequestOf } from '../api/operations.ts';
 import { fail, type Failed, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { notFoundStatus } from '../core/guest/session.ts';
 import { warning } from '../core/warnings/catalog.ts';
+import { operations, type RequestOf } from '../operations/call.ts';
+import type { OptionsOf } from '../operations/specs.ts';
 import type { CommandResult, Invocation, OptionSpec } from './command.ts';
-import { flag, listOption } from './options.ts';
-
-export const variableOptions: readonly OptionSpec[] = [
-  {
-    flags: '-e, --env <variable>',
-    description: "Set a variable: NAME=VALUE, or NAME for the host's value",
-    repeatable: true,
-  },
-  { flags: '--dotenv <file>', description: 'Set the variables of a .env file; -e overrides them', repeatable: true },
-];
 
 /** Undefined without variables. Also removes the values of `-e` from this process's line in the process list. */
 export async function readEnvironment(
   command: 'ssh' | 'exec',
+  { dotenv: files, env: assignments }: Pick<OptionsOf<typeof command>, 'dotenv' | 'env'>,
   invocation: Invocation,
 ): Promise<Result<RequestOf<'exec'>['env']>> {
-  const [files, assignments] = [listOption(invocation, 'dotenv'), listOption(invocation, 'env')];
   if (files.length + assignments.length === 0) return ok(undefined);
   if (assignments.some((each) => each.includes('=')))
     process.title = ['paddock', command, ...invocation.arguments].join(' ');
@@ -51,7 +42,7 @@ export async function withNodeHint(
     const text = `note: exec starts no shell. To set ${name}, put -e ${name}=VALUE before --`;
     (await invocation.environment.openEvents()).emit({ kind: 'note', text });
   }
-  if (invocation.omitsNode !== true || flag(invocation, 'all')) return result;
+  if (invocation.omitsNode !== true || invocation.options.all === true) return result;
   const [, lab] = /^[\w-]+\.([\w-]+)$/u.exec(word) ?? [];
   const isTarget = lab === undefined ? (await targetNames(invocation)).includes(word) : await isLab(lab, invocation);
   if (isTarget) {

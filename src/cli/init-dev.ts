@@ -10,8 +10,7 @@ import {
   readProjectFiles,
 } from '../api/compose.ts';
 import { downloadedImage } from '../api/default-image.ts';
-import { noServer, requestedServer } from '../api/remote/locate.ts';
-import { findCheckout } from '../api/selection/project.ts';
+import { findCheckout, noServer, requestedServer } from '../api/selection/selection.ts';
 import { isBelow } from '../core/base/paths.ts';
 import { compareText, oneLine } from '../core/base/text.ts';
 import { ok, type Result, usageError } from '../core/errors/result.ts';
@@ -22,8 +21,7 @@ import { choosePackages, toolchainFiles } from '../core/manifest/toolchains.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { describeOldGit, imageWithNewGit, suggestNewGit } from '../core/shares/git-formats.ts';
 import type { Invocation } from './command.ts';
-import { type NewManifest, projectImage, readSettings } from './init-settings.ts';
-import { flag } from './options.ts';
+import { type InitInvocation, type NewManifest, projectImage, readSettings } from './init-settings.ts';
 
 /** Leaves room below the limit of a share for the user's own entries. */
 const maxGuestDirs = 32;
@@ -33,10 +31,10 @@ const noCheckoutNote = `note: the node shares no directory. That needs ${checkou
 const serverNote =
   'note: the node shares no directory, because it runs on a server. For a copy of this checkout, delete the manifest and run init dev again with --private';
 
-export async function manifestOfProject(invocation: Invocation, path: string): Promise<Result<NewManifest>> {
-  if (invocation.options['from'] !== undefined)
+export async function manifestOfProject(invocation: InitInvocation, path: string): Promise<Result<NewManifest>> {
+  if (invocation.request.from !== null)
     return usageError('the preset dev writes its own manifest, so it takes no --from');
-  const isPrivate = flag(invocation, 'private');
+  const isPrivate = invocation.request.private;
   const checkout = await devCheckout(invocation);
   if (isPrivate && checkout === null) return usageError(`--private copies a checkout, so run it in ${checkoutRule}`);
   const shared = isPrivate || isForServer(invocation) ? null : checkout;

@@ -1,23 +1,23 @@
 // `init --from`: reads the options, converts the Vagrantfile and describes the result.
 import { type Conversion, convertVagrantfile, findVagrantfile, pathExists } from '../api/convert.ts';
+import { findingLines, findingsJson } from '../convert/findings.ts';
+import { providers } from '../convert/vagrant/recording.ts';
 import { oneLine } from '../core/base/text.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { boxFileRefusal, isBoxFile } from '../core/image/boxes.ts';
-import { findingLines, findingsJson } from '../convert/findings.ts';
-import { providers } from '../convert/vagrant/recording.ts';
 import type { Invocation } from './command.ts';
-import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
-import { listOption, resolvePath, textOption } from './options.ts';
 import { manifestOfInventory } from './init-inventory.ts';
+import { checkImage, givenOptions, type InitInvocation, type NewManifest, sizeOptions } from './init-settings.ts';
+import { resolvePath } from './options.ts';
 
 /** `manifest` is an absolute path. */
 export async function convertedManifest(
-  invocation: Invocation,
+  invocation: InitInvocation,
   { from, manifest }: Readonly<Record<'from' | 'manifest', string>>,
 ): Promise<Result<NewManifest>> {
   if (isBoxFile(from)) return usageError(`--from ${from}: ${boxFileRefusal}. To convert a lab, name its Vagrantfile`);
-  if (invocation.arguments.length > 0) return usageError('--from cannot be combined with a preset');
+  if (invocation.request.preset !== null) return usageError('--from cannot be combined with a preset');
   const path = resolvePath(invocation, from === '-' ? '<stdin>' : from);
   if (!path.ok) return path;
   if (from === '-') return manifestOfInventory(invocation, { from: path.value, manifest });
@@ -26,17 +26,17 @@ export async function convertedManifest(
     return usageError(
       `--from ${from}: expected a readable inventory, ansible.cfg or Vagrantfile, or a directory with one`,
     );
-  const isForInventory = ['limit', 'playbook', 'rehearsal'].some((option) => invocation.options[option] !== undefined);
+  const isForInventory = givenOptions(invocation, ['limit', 'playbook', 'rehearsal']).length > 0;
   if (isForInventory && vagrantfile === path.value)
     return usageError('--limit, --playbook, --rehearsal and --no-rehearsal apply only to an inventory');
   if (vagrantfile === null || isForInventory) return manifestOfInventory(invocation, { from: path.value, manifest });
-  if (invocation.options['internet'] !== undefined)
+  if (invocation.request.internet.length > 0)
     return usageError(
       '--internet applies only to an inventory. Pass one to --from, or set vm_internet after you convert the Vagrantfile',
     );
   // The file must not run if its result cannot be written.
   if (pathExists(manifest)) return fail(failure('manifest_exists', { path: manifest }));
-  const requested = textOption(invocation, 'provider')?.toLowerCase() ?? null;
+  const requested = invocation.request.provider?.toLowerCase() ?? null;
   const provider = requested === null ? null : providers.find((name) => name === requested);
   if (provider === undefined) return usageError(`--provider ${requested ?? ''}: expected ${providers.join(' or ')}`);
   const [env, sizes, images] = [readVariables(invocation), sizeOptions(invocation), await readImages(invocation)];
@@ -58,9 +58,9 @@ export async function convertedManifest(
   return converted.ok ? ok(describe(converted.value, vagrantfile, suggestsCommands)) : converted;
 }
 
-function readVariables(invocation: Invocation): Result<Record<string, string>> {
+function readVariables(invocation: InitInvocation): Result<Record<string, string>> {
   const env: Record<string, string> = {};
-  for (const text of listOption(invocation, 'env')) {
+  for (const text of invocation.request.env) {
     const [, name, given] = /^([A-Za-z_]\w*)(?:=(.*))?$/su.exec(text) ?? [];
     if (name === undefined) return usageError('--env: expected NAME or NAME=VALUE');
     if (name === 'HOME') return usageError('--env HOME: the Vagrantfile always gets an empty home directory');
@@ -71,9 +71,9 @@ function readVariables(invocation: Invocation): Result<Record<string, string>> {
   return ok(env);
 }
 
-async function readImages(invocation: Invocation): Promise<Result<Map<string | null, string>>> {
+async function readImages(invocation: InitInvocation): Promise<Result<Map<string | null, string>>> {
   const images = new Map<string | null, string>();
-  for (const text of listOption(invocation, 'image')) {
+  for (const text of invocation.request.image) {
     const separator = text.lastIndexOf('=');
     const image = text.slice(separator + 1).toLowerCase();
     const checked = await checkImage(invocation, image);

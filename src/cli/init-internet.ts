@@ -6,15 +6,15 @@ import { falseWords, trueWords } from '../core/manifest/value-readers.ts';
 import { packagesEntry, parseDestination } from '../core/network/destinations.ts';
 import { adviseOnOverlap, describeOverlap } from '../core/network/subnet-overlap.ts';
 import type { Invocation } from './command.ts';
-import { listOption } from './options.ts';
+import type { InitInvocation } from './init-settings.ts';
 
 const openWords = [...trueWords, '1', 'open', 'all', '*'];
 const closedWords = [...falseWords, '0', 'closed', 'none', '[]'];
 
 /** Null if the option is absent. The entries have no logins. */
-export function internetOption(invocation: Pick<Invocation, 'options'>): Result<Internet | null> {
+export function internetOption(invocation: Pick<InitInvocation, 'request'>): Result<Internet | null> {
   const values = new Set<string | boolean>();
-  for (const text of listOption(invocation, 'internet')) {
+  for (const text of invocation.request.internet) {
     const unbracketed = text.toLowerCase().replace(/^\[(.+)\]$/u, '$1');
     for (const word of unbracketed.match(/[^\s,]+/gu) ?? ['']) {
       if (openWords.includes(word) || closedWords.includes(word)) {

@@ -1,37 +1,38 @@
 // `init --from` for an Ansible inventory: reads the options, converts it and describes the result.
 import { dirname, relative, resolve } from 'node:path';
 import { type ConversionOptions, readStamp, withStamp } from '../api/conversion-stamp.ts';
-import { pathExists } from '../api/convert.ts';
 import { convertInventory, loadListing, readCertificateScript } from '../api/convert-inventory.ts';
+import { pathExists } from '../api/convert.ts';
 import { downloadedImage } from '../api/default-image.ts';
 import { describeFindings, findingLines, findingsJson, foldFindings } from '../convert/findings.ts';
 import type { Internet } from '../convert/inventory/internet.ts';
 import type { InventoryConversion, InventoryConversionRequest } from '../convert/inventory/placement.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { all, ok, type Result, usageError } from '../core/errors/result.ts';
+import { repeatedImage } from '../core/manifest/image-override.ts';
 import { packagesEntry } from '../core/network/destinations.ts';
 import { canonicalJson } from '../core/spec/spec.ts';
+import type { OptionName, OptionsOf } from '../operations/specs.ts';
 import type { Invocation } from './command.ts';
 import { internetOption, overlapWarnings } from './init-internet.ts';
-import { checkImage, type NewManifest, sizeOptions } from './init-settings.ts';
-import { listOption, resolvePath, textOption } from './options.ts';
-import { repeatedImage } from '../core/manifest/image-override.ts';
+import { checkImage, givenOptions, type InitInvocation, type NewManifest, sizeOptions } from './init-settings.ts';
+import { resolvePath } from './options.ts';
 import { firstCommands } from './playbook-advice.ts';
 
 /** The paths are absolute. */
 export async function manifestOfInventory(
-  typed: Invocation,
+  typed: InitInvocation,
   paths: Readonly<Record<'from' | 'manifest', string>>,
 ): Promise<Result<NewManifest>> {
-  const misplaced = ['provider', 'env'].find((option) => typed.options[option] !== undefined);
+  const [misplaced] = givenOptions(typed, ['provider', 'env']);
   if (misplaced !== undefined) return usageError(`--${misplaced} applies only to a Vagrantfile`);
-  const listing = await loadListing(typed.environment, { from: paths.from, isStdin: typed.options['from'] === '-' });
+  const listing = await loadListing(typed.environment, { from: paths.from, isStdin: typed.request.from === '-' });
   if (!listing.ok) return listing;
   return convert(typed, { ...paths, listing: listing.value });
 }
 
 async function convert(
-  typed: Invocation,
+  typed: InitInvocation,
   paths: Pick<InventoryConversionRequest, 'from' | 'manifest' | 'listing'>,
 ): Promise<Result<NewManifest>> {
   const stamp = readStamp(paths.manifest);
@@ -40,12 +41,12 @@ async function convert(
   const { from = '', limit = [], rehearsal } = stamp?.options ?? {};
   const options = mergeOptions(typed, paths, earlier ?? (rehearsal === undefined ? null : { from, limit }));
   if (!options.ok) return options;
-  const invocation = { ...typed, options: options.value };
+  const invocation = { ...typed, request: { ...typed.request, ...requestOf(options.value) } };
   const replaces = earlier !== null && canonicalJson(earlier) !== canonicalJson(options.value);
   const isRehearsal = 'rehearsal' in options.value;
   const access = internetOption(invocation);
   if (!access.ok) return access;
-  const requested = textOption(invocation, 'image');
+  const [requested = null] = invocation.request.image;
   const image = requested ?? downloadedImage;
   const [sizes, imageBytes, ports] = [
     sizeOptions(invocation),
@@ -65,8 +66,8 @@ async function convert(
       replaces,
       isRehearsal,
       internet: isRehearsal ? withPackages(access.value ?? []) : (access.value ?? undefined),
-      playbooks: listOption(invocation, 'playbook').map((path) => resolve(dirname(paths.manifest), path)),
-      limit: listOption(invocation, 'limit').join(','),
+      playbooks: invocation.request.playbook.map((path) => resolve(dirname(paths.manifest), path)),
+      limit: invocation.request.limit.join(','),
     },
   );
   if (!converted.ok) return converted;
@@ -82,16 +83,22 @@ async function convert(
       : 'note: a search cannot find every task that acts on this computer. To skip them at run time, repeat init with --rehearsal',
   );
   const described = {
-    ...describe(converted.value, typed, typed.options['from'] === '-' ? '-' : paths.from, notes),
+    ...describe(converted.value, typed, typed.request.from === '-' ? '-' : paths.from, notes),
     warnings: overlapWarnings(converted.value),
     companions: converted.value.needsCertificateScript === true ? [readCertificateScript()] : [],
   };
   if (described.text !== null) return ok({ ...described, text: withStamp(described.text, options.value), replaces });
-  const ignored = ['image', 'cpu', 'mem'].filter((name) => earlier === null && typed.options[name] !== undefined);
+  const ignored = earlier === null ? givenOptions(typed, ['image', 'cpu', 'mem']) : [];
   const advice = ignored.map(
     (name) => `note: the manifest may have edits, so --${name} has no effect. Set vm_${name} there`,
   );
   return ok({ ...described, lines: [...advice, ...described.lines] });
+}
+
+function requestOf(options: ConversionOptions): Partial<OptionsOf<'init'>> {
+  const list = (name: OptionName): readonly string[] => [options[name] ?? []].flat();
+  const lists = { image: list('image'), limit: list('limit'), playbook: list('playbook'), internet: list('internet') };
+  return { ...lists, cpu: list('cpu')[0] ?? null, mem: list('mem')[0] ?? null, cidr: list('cidr')[0] ?? null };
 }
 
 function withPackages(internet: Internet): Internet {
@@ -100,28 +107,25 @@ function withPackages(internet: Internet): Internet {
 
 /** An omitted option keeps its earlier value. A limit belongs to its inventory. */
 function mergeOptions(
-  invocation: Invocation,
+  invocation: InitInvocation,
   paths: Readonly<Record<'from' | 'manifest', string>>,
   earlier: ConversionOptions | null,
 ): Result<ConversionOptions> {
-  const playbooks = all(listOption(invocation, 'playbook').map((path) => resolvePath(invocation, path)));
+  const playbooks = all(invocation.request.playbook.map((path) => resolvePath(invocation, path)));
   if (!playbooks.ok) return playbooks;
   const internet = internetOption(invocation);
   if (!internet.ok) return internet;
   const locate = (path: string): string => relative(dirname(paths.manifest), path) || '.';
   // An existing manifest changes its kind only on request, because that can change its nodes.
-  const rehearsal = invocation.options['rehearsal'] ?? (pathExists(paths.manifest) ? null : true);
+  const rehearsal = invocation.request.rehearsal ?? (pathExists(paths.manifest) ? null : true);
   const given = {
     from: locate(paths.from),
     image:
-      listOption(invocation, 'image').at(-1)?.toLowerCase() ??
-      earlier?.['image'] ??
-      repeatedImage(invocation.env) ??
-      null,
-    cpu: textOption(invocation, 'cpu'),
-    mem: textOption(invocation, 'mem'),
-    cidr: textOption(invocation, 'cidr'),
-    limit: listOption(invocation, 'limit'),
+      invocation.request.image.at(-1)?.toLowerCase() ?? earlier?.['image'] ?? repeatedImage(invocation.env) ?? null,
+    cpu: invocation.request.cpu,
+    mem: invocation.request.mem,
+    cidr: invocation.request.cidr,
+    limit: invocation.request.limit,
     playbook: playbooks.value.map(locate),
     internet: [internet.value ?? []].flat().map(String),
     rehearsal: rehearsal === true ? 'true' : null,

@@ -3,22 +3,16 @@ import { downloadedImage } from '../api/default-image.ts';
 import type { CommandFormatter } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
+import { parseImageSelector } from '../core/image/selector.ts';
 import { readImageOverride, repeatedImage } from '../core/manifest/image-override.ts';
-import {
-  initPresets,
-  miniImage,
-  presetManifest,
-  presetNames,
-  type PresetSettings,
-  settingsFor,
-} from '../core/manifest/presets.ts';
+import { miniImage, presetManifest, type PresetSettings, settingsFor } from '../core/manifest/presets.ts';
 import { checkAddresses } from '../core/manifest/validate.ts';
 import { variables } from '../core/manifest/variables.ts';
-import { parseImageSelector } from '../core/image/selector.ts';
 import { overlaps } from '../core/network/bridge.ts';
 import { ipv4Octets } from '../core/spec/units.ts';
+import { initPresets, presetNames } from '../operations/apply/spec.ts';
+import type { OptionName, OptionsOf } from '../operations/specs.ts';
 import type { Invocation } from './command.ts';
-import { listOption, textOption } from './options.ts';
 
 const noPosition = { file: '', line: 1, column: 1 };
 
@@ -28,6 +22,10 @@ const spareNetworks = ['10.210.10', '172.30.30', '192.168.156'];
 const miniImageNote = `note: the image ${miniImage} has no package manager or Python. For Ubuntu, set vm_image: u24, vm_mem: 2GiB and vm_disk: 64GiB`;
 
 /** A manifest that `init` is about to write, with its part of the result. */
+export interface InitInvocation extends Invocation {
+  readonly request: OptionsOf<'init'>;
+}
+
 export interface NewManifest {
   /** Null if the manifest exists, and stays as it is. */
   readonly text: string | null;
@@ -45,8 +43,8 @@ export interface NewManifest {
 }
 
 /** The manifest of a preset, with defaults that fit the image. */
-export async function manifestOfPreset(invocation: Invocation): Promise<Result<NewManifest>> {
-  const [preset = 'single'] = invocation.arguments;
+export async function manifestOfPreset(invocation: InitInvocation): Promise<Result<NewManifest>> {
+  const preset = invocation.request.preset ?? 'single';
   const name = presetNames.find((each) => each === preset);
   if (name === undefined)
     return usageError(`unknown preset ${JSON.stringify(preset)}; expected one of ${initPresets.join(', ')}`);
@@ -69,19 +67,19 @@ export function projectImage({ env }: Invocation, preferred = downloadedImage): 
 
 /** The options outrank `preferred`, which outranks the defaults of every image except the mini image. */
 export async function readSettings(
-  invocation: Invocation,
+  invocation: InitInvocation,
   chooseImage: () => Result<string>,
   preferred: Partial<PresetSettings> = {},
 ): Promise<Result<PresetSettings>> {
-  const misplaced = ['provider', 'env', 'limit', 'playbook'].find((option) => invocation.options[option] !== undefined);
+  const [misplaced] = givenOptions(invocation, ['provider', 'env', 'limit', 'playbook']);
   if (misplaced !== undefined) return usageError(`--${misplaced} needs --from`);
-  if (invocation.options['rehearsal'] !== undefined)
+  if (invocation.request.rehearsal !== undefined)
     return usageError(
       '--rehearsal and --no-rehearsal need --from with an inventory, such as --from inventories/production',
     );
-  if (invocation.options['internet'] !== undefined)
+  if (invocation.request.internet.length > 0)
     return usageError('--internet needs --from with an inventory. For a preset, set vm_internet in the new manifest');
-  const requested = listOption(invocation, 'image').at(-1) ?? null;
+  const requested = invocation.request.image.at(-1) ?? null;
   const selected = requested === null ? chooseImage() : ok(requested);
   if (!selected.ok) return selected;
   const image = selected.value.toLowerCase();
@@ -101,11 +99,20 @@ export async function readSettings(
   });
 }
 
+/** Those of `names` that the user has typed. */
+export function givenOptions({ options }: Invocation, names: readonly OptionName[]): readonly OptionName[] {
+  return names.filter((name) => options[name] !== undefined);
+}
+
 export function sizeOptions(
-  invocation: Invocation,
+  invocation: InitInvocation,
 ): Result<{ cpus: number | null; memoryBytes: number | null; network: string | null }> {
-  const option = <T>(name: string, parse: (text: string) => T | undefined, expected: string): Result<T | null> => {
-    const text = textOption(invocation, name);
+  const option = <T>(
+    name: 'cpu' | 'mem' | 'cidr',
+    parse: (text: string) => T | undefined,
+    expected: string,
+  ): Result<T | null> => {
+    const text = invocation.request[name];
     const value = text === null ? null : parse(text);
     if (value !== undefined) return ok(value);
     return usageError(`--${name} ${JSON.stringify(text)}: expected ${expected}`);
@@ -124,7 +131,7 @@ export function sizeOptions(
 }
 
 /** Returns the virtual size of a known image. It is 0 for a local image that has yet to be built or imported. */
-export async function checkImage(invocation: Invocation, image: string): Promise<Result<number>> {
+export async function checkImage(invocation: InitInvocation, image: string): Promise<Result<number>> {
   if (image === miniImage) return ok(0);
   const selector = parseImageSelector(image);
   if (selector?.kind === 'local' || selector?.kind === 'checksum') {

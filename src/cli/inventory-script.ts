@@ -1,9 +1,9 @@
 // The `paddock-inventory` executable, which implements Ansible's protocol for inventory scripts.
 import type { Writable } from 'node:stream';
-import { readDynamicInventory } from '../api/ansible/dynamic-inventory.ts';
 import { manifestVariable } from '../api/environment.ts';
 import { scriptHostVariables, scriptInventory } from '../core/ansible/connections.ts';
 import { attempt } from '../core/base/primitives.ts';
+import { readDynamicInventory } from '../operations/access/dynamic-inventory.ts';
 import { commandFailureJson, failureLines } from '../ui/errors.ts';
 
 const usage = `Usage: paddock-inventory --list | --host NAME

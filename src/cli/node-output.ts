@@ -2,8 +2,8 @@
 import type { OutputSink } from '../api/context.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { ProvisionReport } from '../core/report/reports.ts';
-import { LinePrefixer } from '../ui/progress.ts';
 import { success } from '../ui/outcomes.ts';
+import { LinePrefixer } from '../ui/progress.ts';
 import type { CommandOutcome } from './command.ts';
 import { streamOutput } from './streaming.ts';
 

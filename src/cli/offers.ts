@@ -1,17 +1,17 @@
 // On a terminal, turns the advice of some errors into a question. run.ts follows the advice and repeats the command.
 import { askUser } from '../api/compose.ts';
-import { holdsHome } from '../api/selection/project.ts';
+import { holdsHome } from '../api/selection/selection.ts';
 import { oneLine, shellQuote } from '../core/base/text.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage } from '../core/image/catalog.ts';
-import type { CallName } from '../core/traits.ts';
+import type { CallName } from '../operations/specs.ts';
 import { commandArguments, formatCommand } from '../ui/errors.ts';
 import type { Invocation } from './command.ts';
-import { projectFile } from './commands/setup.ts';
-import { projectImage } from './init-settings.ts';
 import { devCheckout, isForServer } from './init-dev.ts';
+import { projectImage } from './init-settings.ts';
+import { projectFile } from './init.ts';
 
 export interface Offer {
   /** The name of the suggested command. */
@@ -61,19 +61,19 @@ export async function findOffer(
 }
 
 /** Precedes `up`, instead of following its error. Returns the lab to copy, if there is one and the user accepts. */
-export async function offerCopy(invocation: Invocation): Promise<Result<string | undefined>> {
-  const lab = await (await import('../api/up-from.ts')).findSource(invocation);
-  if (lab === null) return ok(undefined);
+export async function offerCopy(invocation: Invocation): Promise<Result<string | null>> {
+  const lab = await (await import('../operations/copies/source-lab.ts')).findSource(invocation);
+  if (lab === null) return ok(null);
   const question = `This repository has the lab ${lab.name} in ${oneLine(lab.project ?? '')}. Instead of building new nodes, copy its disks, including any secrets on them?`;
   const answer = await askUser(invocation.environment, question);
   if (answer === null) return fail(failure('declined', { command: 'up', typed: null, expected: 'y' }));
-  return ok(answer === true ? lab.name : undefined);
+  return ok(answer === true ? lab.name : null);
 }
 
 /** A session with a command may be part of a script that runs in a terminal. */
 function beforeShell(question: (node: string, commandLine: string) => string): Rule {
   return (next, { arguments: words, omitsNode, options, commandOptions }) => {
-    if (words.length > (omitsNode ? 0 : 1) || options['forwardOnly'] === true) return null;
+    if (words.length > (omitsNode ? 0 : 1) || options.forwardOnly === true) return null;
     const remedy = commandArguments(next, commandOptions);
     return { remedy, question: question(next[1] ?? '', oneLine(shellQuote(['paddock', ...remedy]))) };
   };

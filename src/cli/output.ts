@@ -6,10 +6,10 @@ import { fitToTerminal, type TextDestination } from '../core/base/wrap.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import {
-  type InvocationOptions,
   commandFailureJson,
   type CommandFailureJson,
   failureLines,
+  type InvocationOptions,
   splitAlternatives,
 } from '../ui/errors.ts';
 import { escapeForTerminal, escapeKeepingColor, jsonText } from '../ui/format.ts';

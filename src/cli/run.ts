@@ -1,12 +1,9 @@
 // Runs one command line, from parsing to output and exit status.
 import { checkLabAgents } from '../api/agent.ts';
 import { askUser, createNewFiles, labRegistry } from '../api/compose.ts';
-import { describeLab, type Environment, type Streams, type SelectedLab } from '../api/environment.ts';
-import { chooseLab, type LabChoice } from '../api/selection/lab-choice.ts';
-import { finishCall } from '../api/finish-call.ts';
-import { describeException, openContext } from '../api/open-context.ts';
+import { describeLab, type Environment, type SelectedLab, type Streams } from '../api/environment.ts';
+import { chooseLab, type LabChoice } from '../api/selection/selection.ts';
 import { rejectOnStall } from '../api/stall.ts';
-import { withLabAdvice } from '../api/selection/advice.ts';
 import { describeUndecodableDirectory } from '../api/working-directory.ts';
 import { attempt } from '../core/base/primitives.ts';
 import { oneLine } from '../core/base/text.ts';
@@ -15,26 +12,19 @@ import { exitCodes } from '../core/errors/classes.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import { imageVariable, repeatedImage } from '../core/manifest/image-override.ts';
-import { type CallName, readsManifest, traits } from '../core/traits.ts';
+import { finishCall } from '../operations/finish-call.ts';
+import { withLabAdvice } from '../operations/labs/advice.ts';
+import { describeException, openContext } from '../operations/open-context.ts';
+import { suggestionContext } from '../operations/perform.ts';
+import { type CallName, readsManifest, specs } from '../operations/specs.ts';
 import { escapeForTerminal } from '../ui/format.ts';
-import { failureOptions, success, type Output } from '../ui/outcomes.ts';
+import { failureOptions, type Output, success, withLabDetails } from '../ui/outcomes.ts';
 import { eventLine } from '../ui/progress.ts';
-import { withLabDetails } from '../ui/results.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';
 import { commands } from './command-table.ts';
-import {
-  type Command,
-  type CommandOutcome,
-  type GlobalOptions,
-  type Invocation,
-  type OutputFormat,
-  runCommand,
-  suggestionContext,
-} from './command.ts';
-import { versionCommand } from './commands/setup.ts';
+import type { Command, CommandOutcome, GlobalOptions, Invocation, OutputFormat } from './command.ts';
 import { type EventView, openEventView, withInterruptNotice } from './event-view.ts';
 import type { Offer } from './offers.ts';
-import { flag, textOption } from './options.ts';
 import { present, type Presentation, writeAll } from './output.ts';
 import {
   type CommandInput,
@@ -43,6 +33,7 @@ import {
   parseCommandLine,
   separateGuestCommand,
 } from './parse.ts';
+import { callName, runCommand } from './run-command.ts';
 
 export { handleSignals } from '../api/compose.ts';
 
@@ -92,8 +83,9 @@ export async function runCli(argv: readonly string[], host: CliHost, attempt: At
       return await present(success({ json: { help: line.text }, text: line.text }), presentation);
     if (line.kind === 'invalid')
       return await present({ kind: 'failed', failures: line.failures, report: null }, presentation);
-    const { command, input } =
-      line.kind === 'run' ? line : { command: versionCommand, input: { arguments: [], options: {} } };
+    if (line.kind === 'version')
+      return await runCli(['version', ...(presentation.format === 'text' ? [] : [`--${presentation.format}`])], host);
+    const { command, input } = line;
     const context = { host, presentation, views, attempt };
     const { outcome, commandOptions, offer } = await rejectOnStall(execute(command, { ...input, argv }, context));
     if (offer !== null && attempt.offered?.includes(offer.advice) !== true)
@@ -160,7 +152,7 @@ async function execute(
   };
   const location = { ...processContext(host, presentation), home: global.home, lab: global.lab ?? null };
   const { input, lab } = await splitQualifiedNode(command, typed, location);
-  const isDryRun = flag(input, 'dryRun');
+  const isDryRun = input.options.dryRun === true;
   const interactive = isInteractive(input, presentation);
   const name = callName(command, input);
   const choice = await chooseLab({
@@ -169,8 +161,8 @@ async function execute(
     remote: global.remote ?? null,
     command: name,
     words: argv,
-    file: textOption(input, 'file'),
-    needsManifest: needsManifest(command, input),
+    file: presentation.commandOptions.file,
+    needsManifest: readsManifest(name),
     dryRun: isDryRun,
     notify,
   });
@@ -193,13 +185,6 @@ async function execute(
   };
 }
 
-/** Some options turn a command into another operation, with other traits. */
-function callName({ name }: Command, input: CommandInput): CallName {
-  if (flag(input, 'missing')) return 'purge --missing';
-  if (flag(input, 'allLabs')) return 'stop --all-labs';
-  return flag(input, 'purge') ? 'purge' : name;
-}
-
 /** A command in a node is checked only after it has failed on a terminal, so that it stays fast and scripts stay quiet. */
 function checksAgent(
   { name, takesGuestCommand }: Command,
@@ -207,9 +192,9 @@ function checksAgent(
   { outcome, interactive }: { readonly outcome: CommandOutcome; readonly interactive: boolean },
 ): boolean {
   if (outcome.kind === 'failed') return false;
-  if (takesGuestCommand !== true) return name === 'up' || (name === 'status' && flag(input, 'check'));
+  if (takesGuestCommand !== true) return name === 'up' || (name === 'status' && input.options.check === true);
   // A shell and `ssh -A` have reported the agent at their start.
-  const hasCommand = input.arguments.length > (input.omitsNode === true ? 0 : 1) && !flag(input, 'forwardAgent');
+  const hasCommand = input.arguments.length > (input.omitsNode === true ? 0 : 1) && input.options.forwardAgent !== true;
   // The statuses in between are those of signals.
   const hasFailed =
     outcome.kind === 'passed_through' && outcome.exit !== 0 && (outcome.exit <= 128 || outcome.exit === 255);
@@ -239,7 +224,7 @@ async function splitQualifiedNode(
   const unchanged = { input, lab: location.lab };
   const [first = '', ...rest] = input.arguments;
   const [, node, lab] = /^([\w-]+)\.([\w-]+)$/u.exec(first) ?? [];
-  if (command.takesGuestCommand !== true || input.omitsNode === true || flag(input, 'all')) return unchanged;
+  if (command.takesGuestCommand !== true || input.omitsNode === true || input.options.all === true) return unchanged;
   if (node === undefined || lab === undefined) return unchanged;
   const labs = (location.lab ?? lab) === lab ? await labRegistry.read(location.env) : null;
   if (labs?.ok !== true || labs.value.every(({ name }) => name !== lab)) return unchanged;
@@ -247,7 +232,7 @@ async function splitQualifiedNode(
 }
 
 function isInteractive({ options }: CommandInput, { streams, format }: Presentation): boolean {
-  const isScripted = format !== 'text' || options['yes'] === true || options['expectPlan'] !== undefined;
+  const isScripted = format !== 'text' || options.yes === true || options.expectPlan !== undefined;
   return streams.stdin.isTTY === true && streams.stderr.isTTY === true && !isScripted;
 }
 
@@ -257,12 +242,8 @@ export async function suggestionOptionsAfter(
   { command, invocation }: Call,
 ): Promise<Presentation['commandOptions']> {
   if (outcome.kind !== 'failed') return invocation.commandOptions;
-  const context = { ...suggestionContext(invocation), readsManifest: needsManifest(command, invocation) };
+  const context = { ...suggestionContext(invocation), readsManifest: readsManifest(callName(command, invocation)) };
   return outcome.commandOptions ?? failureOptions(outcome.failures, context);
-}
-
-function needsManifest(command: Command, input: CommandInput): boolean {
-  return readsManifest(command.name) && command.ignoresManifest?.(input) !== true;
 }
 
 /** Adds the lab's details, and starts the text of some commands with the lab's name or its server. */
@@ -270,7 +251,7 @@ function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command, invocat
   const name = callName(command, invocation);
   if (outcome.kind !== 'result' && outcome.kind !== 'failed') return outcome;
   const detailed = withLabDetails(outcome, name, lab);
-  const heading = headingOf(lab, name, flag(invocation, 'dryRun'));
+  const heading = headingOf(lab, name, invocation.options.dryRun === true);
   if (heading === null) return detailed;
   const withHeading = <T extends Output>(output: T): T => ({ ...output, text: [heading, output.text].join('\n\n') });
   if (detailed.kind === 'result') return withHeading(detailed);
@@ -282,7 +263,7 @@ function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command, invocat
 function headingOf(lab: SelectedLab, command: CallName, isDryRun: boolean): string | null {
   const { name, remote } = lab;
   if (command === 'doctor' || command === 'setup') return remote === undefined ? null : `server: ${remote.server}`;
-  const mayDiscard = traits[command].discards || command === 'stop';
+  const mayDiscard = specs[command].discards === true || command === 'stop';
   // The directory may have selected a lab that the user did not expect.
   const isImplied = lab.selectedBy === 'directory' && lab.project !== null && command !== 'stop';
   const describesLab = command === 'status' || command === 'plan' || (mayDiscard && (isDryRun || isImplied));
@@ -303,12 +284,12 @@ function readCommandLine(argv: readonly string[]): CommandLine {
 
 function createPresentation(line: CommandLine, argv: readonly string[], host: CliHost): CliPresentation {
   const global = line.kind === 'run' ? line.global : scanGlobalOptions(argv);
-  const file = line.kind === 'run' ? line.input.options['file'] : undefined;
+  const file = line.kind === 'run' ? line.input.options.file : undefined;
   const name = line.kind === 'run' ? line.command.name : line.kind === 'invalid' ? line.commandName : null;
   // The `--image` of `init` has another meaning.
   const takesOverride = line.kind === 'run' && readsManifest(line.command.name);
-  const option = takesOverride ? textOption(line.input, 'image') : null;
-  const env = option === null ? host.process.env : { ...host.process.env, [imageVariable]: option };
+  const option = takesOverride && line.input.options.image;
+  const env = typeof option === 'string' ? { ...host.process.env, [imageVariable]: option } : host.process.env;
   const image = takesOverride ? repeatedImage(env) : undefined;
   return {
     global,
@@ -379,6 +360,7 @@ function createInvocation(
     global,
     commandOptions,
     color,
+    verbose: global.verbose,
     environment,
     newFiles: createNewFiles,
     ...(attempt.isRemedy && { isRemedy: true }),

@@ -5,7 +5,7 @@ import type { Streams } from '../api/environment.ts';
 import { attempt } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { Output } from '../ui/outcomes.ts';
-import { type CommandOutcome, type OutputChunk, type StreamOutcome, type OutputFormat } from './command.ts';
+import type { CommandOutcome, OutputChunk, OutputFormat, StreamOutcome } from './command.ts';
 
 /** Starts `run` and streams the chunks that it sends, followed by its outcome. */
 export function streamOutput(

@@ -1,6 +1,6 @@
 // The library's error class.
-import type { WorkerError } from '../api/worker-protocol.ts';
 import type { Reason } from '../core/errors/result.ts';
+import type { WorkerError } from '../operations/worker-protocol.ts';
 import type * as Public from './public-api.ts';
 
 export class PaddockError extends Error implements Public.PaddockError {

@@ -1,4 +1,4 @@
-// Made by `npm run generate` from the manifest schema and the error catalog.
+// Made by `npm run generate` from the manifest schema, the specs of the operations and the error catalog.
 
 export interface Manifest {
   readonly all?: ManifestGroup | null;
@@ -277,6 +277,158 @@ export interface ManifestEnvironment {
 }
 
 type OneOrMany<T> = T | readonly T[];
+
+interface SharedOptions {
+  /** Defaults to all nodes. An empty list is an error. */
+  readonly nodes?: readonly string[] | undefined;
+  /** Maximum number of nodes at a time (default: depends on the host). */
+  readonly parallel?: number | undefined;
+  /** `inventory`, or a network of `vm_nics`. The default is all networks. */
+  readonly network?: string | undefined;
+  /** Skip the confirmation prompt. */
+  readonly yes?: boolean | undefined;
+  /** Fail unless the plan has this hash. */
+  readonly expectPlan?: string | undefined;
+  /** With `false`, the steps of `vm_provision` stay pending. */
+  readonly provision?: boolean | undefined;
+  /** With `false`, the call returns once the VMs run and does not log in to the guests. */
+  readonly wait?: boolean | undefined;
+}
+
+export interface OperationOptions {
+  changes: Pick<SharedOptions, 'nodes'> & {
+    /** Record the guests, and replace any record of this name. */
+    readonly save?: string | undefined;
+    /** Compare with this record instead of the latest. */
+    readonly since?: string | undefined;
+    /** Compare this record instead of the running guests. */
+    readonly until?: string | undefined;
+    /** Show the changed lines of text files that all users can read. */
+    readonly patch?: boolean | undefined;
+    /** Like `patch`, but include files that may hold secrets. */
+    readonly showPrivate?: boolean | undefined;
+    /** Fold nothing, and also list the noise. */
+    readonly all?: boolean | undefined;
+    /** Paths and names to treat as noise, in the syntax of .gitignore. */
+    readonly ignore?: readonly string[] | undefined;
+  };
+  clone: Pick<SharedOptions, 'parallel'> & {
+    /** Clone this snapshot instead of the current state. */
+    readonly snapshot?: string | undefined;
+    /** Copy no memory; the nodes of the clone boot. */
+    readonly diskOnly?: boolean | undefined;
+    /** Leave the guests' clocks at the time of the save. */
+    readonly keepClock?: boolean | undefined;
+    /** Share the source's writable directories instead of copying its checkouts. */
+    readonly writableShares?: boolean | undefined;
+  };
+  cp: {
+    /** Copy directories recursively. */
+    readonly recursive?: boolean | undefined;
+    /** Preserve modification times and modes. */
+    readonly preserve?: boolean | undefined;
+  };
+  destroy: Pick<SharedOptions, 'nodes' | 'yes' | 'parallel'>;
+  'fault disk': {
+    /** Hold every read and write until the fault is healed. */
+    readonly stall?: boolean | undefined;
+    /** Fail every read and write with an I/O error. */
+    readonly errors?: boolean | undefined;
+    /** Allow only this many reads and writes per second. */
+    readonly iops?: number | undefined;
+  };
+  'fault heal': Pick<SharedOptions, 'nodes'>;
+  'fault pause': Pick<SharedOptions, never>;
+  'network delay': Pick<SharedOptions, 'network'> & {
+    /** The percentage of packets to drop. */
+    readonly lossPercent?: number | undefined;
+  };
+  'network heal': Pick<SharedOptions, 'nodes' | 'network'>;
+  'network partition': Pick<SharedOptions, 'network'> & {
+    /** Cut them off only from these nodes or groups. */
+    readonly from?: readonly string[] | undefined;
+    /** With `from`, drop only the packets that the named nodes send. */
+    readonly oneWay?: boolean | undefined;
+    /** Also take the carrier of the nodes' NICs down. */
+    readonly linkDown?: boolean | undefined;
+  };
+  plan: Pick<SharedOptions, 'nodes'> & {
+    /** Show which steps up or recreate would take from the cache. The default is `vm_cache`. */
+    readonly cache?: boolean | undefined;
+    /** Shows what `up` would copy and run with this option. */
+    readonly fromLab?: string | undefined;
+  };
+  port: {
+    /** Applies if the port names no protocol. */
+    readonly protocol?: 'tcp' | 'udp' | undefined;
+  };
+  provision: Pick<SharedOptions, 'nodes' | 'yes'> & {
+    /** Run only this step, even if it has run before. */
+    readonly step?: string | undefined;
+    /** Further arguments for the playbook of `step`. Such a run leaves the step's record unchanged. */
+    readonly args?: readonly string[] | undefined;
+    /** With `step`, record the step as done without running it. */
+    readonly markDone?: boolean | undefined;
+    /** Maximum number of nodes at a time (default: 32). */
+    readonly parallel?: number | undefined;
+  };
+  purge: Pick<SharedOptions, 'yes' | 'parallel'>;
+  'purge --missing': Pick<SharedOptions, 'yes' | 'parallel'>;
+  recreate: Pick<SharedOptions, 'nodes' | 'yes' | 'expectPlan' | 'provision' | 'parallel'> & {
+    /** Rebuild from the cache, and save checkpoints while building the rest. The default is `vm_cache`. */
+    readonly cache?: boolean | undefined;
+    /** Also delete the persistent and retained disks of these nodes. */
+    readonly deletePersistent?: boolean | undefined;
+  };
+  reload: Pick<SharedOptions, 'nodes' | 'expectPlan' | 'provision' | 'yes' | 'parallel'> & {
+    /** Also apply changes to vm_shares, keeping the disks. */
+    readonly shares?: boolean | undefined;
+  };
+  resize: Pick<SharedOptions, 'expectPlan' | 'yes' | 'parallel'> & {
+    /** Defaults to all nodes. An empty list is an error. */
+    readonly nodes?: readonly string[] | undefined;
+    /** Restart the nodes even if a live resize is possible. */
+    readonly restart?: boolean | undefined;
+  };
+  restart: Pick<SharedOptions, 'nodes' | 'parallel'>;
+  resume: Pick<SharedOptions, 'nodes' | 'wait' | 'parallel'> & {
+    /** Do not set the guests' clocks, now or in later commands. */
+    readonly keepClock?: boolean | undefined;
+    /** Set clocks that were kept, also on running nodes. */
+    readonly setClock?: boolean | undefined;
+  };
+  'snapshot delete': Pick<SharedOptions, 'yes' | 'parallel'>;
+  'snapshot restore': Pick<SharedOptions, 'wait' | 'yes' | 'parallel'> & {
+    /** Defaults to all nodes. An empty list is an error. */
+    readonly nodes?: readonly string[] | undefined;
+    /** Ignore the saved memory, and boot the nodes. */
+    readonly diskOnly?: boolean | undefined;
+    /** Leave the guests' clocks at the time of the save, also in later commands. */
+    readonly keepClock?: boolean | undefined;
+  };
+  'snapshot save': Pick<SharedOptions, 'nodes' | 'parallel'> & {
+    /** Save no memory; a restore boots the nodes. */
+    readonly diskOnly?: boolean | undefined;
+  };
+  start: Pick<SharedOptions, 'nodes' | 'parallel'>;
+  status: Pick<SharedOptions, 'nodes'> & {
+    /** Also log in to each running node, correct its clock and name its failed units. */
+    readonly check?: boolean | undefined;
+  };
+  stop: Pick<SharedOptions, 'nodes' | 'parallel'> & {
+    /** Skip the guest shutdown, and discard suspended memory. */
+    readonly force?: boolean | undefined;
+  };
+  suspend: Pick<SharedOptions, 'nodes' | 'parallel'>;
+  up: Pick<SharedOptions, 'nodes' | 'expectPlan' | 'provision' | 'yes' | 'parallel'> & {
+    /** Start a new lab from the cache, and save checkpoints while building the rest. The default is `vm_cache`. */
+    readonly cache?: boolean | undefined;
+    /** The name or the directory of a lab. An empty lab starts from a copy of its disks, secrets included. */
+    readonly fromLab?: string | undefined;
+    /** Snapshot and reformat corrupt data disks, after confirmation. */
+    readonly resetCorruptDisks?: boolean | undefined;
+  };
+}
 
 /** Later versions may add codes. */
 export type ReasonCode =

@@ -1,12 +1,11 @@
 // The library's entry point. Each method checks its arguments and sends a request for an operation to a worker.
-import type { RequestOf, ResultOf } from '../api/operations.ts';
-import type { WorkerOperation } from '../api/worker-protocol.ts';
 import type { ConnectionInventory } from '../core/ansible/connections.ts';
 import type { OperationReport, StatusReport, WithWarningText } from '../core/report/reports.ts';
 import { describeOldNode } from '../core/spec/node-version.ts';
-import type { NameWith } from '../core/traits.ts';
+import type { OperationName, RequestOf, ResultOf } from '../operations/call.ts';
+import type { NameWith } from '../operations/specs.ts';
 import type { planJson } from '../ui/plan.ts';
-import { type ArgumentName, checked, checkOptions } from './arguments.ts';
+import { type ArgumentName, checked, checkOptions, namedArguments, requiredFields } from './arguments.ts';
 import { localError } from './error.ts';
 import { type Call, openSession, type Session } from './session.ts';
 import { callWorker } from './worker-client.ts';
@@ -14,71 +13,12 @@ import type * as Public from './public-api.ts';
 
 export { PaddockError } from './error.ts';
 
-const defaultLogLines = 100;
-
-const commands = {
-  plan: { accepts: ['nodes', 'cache', 'fromLab'], readsManifest: true, concurrent: true },
-  status: { accepts: ['nodes', 'check'], concurrent: true },
-  changes: { accepts: ['nodes', 'save', 'since', 'until', 'patch', 'showPrivate', 'all', 'ignore'], concurrent: true },
-  up: {
-    accepts: [
-      'nodes',
-      'provision',
-      'cache',
-      'fromLab',
-      'resetCorruptDisks',
-      'expectPlan',
-      'yes',
-      'approve',
-      'parallel',
-    ],
-    readsManifest: true,
-  },
-  resize: { accepts: ['nodes', 'expectPlan', 'restart', 'yes', 'approve', 'parallel'], readsManifest: true },
-  reload: {
-    accepts: ['nodes', 'provision', 'expectPlan', 'shares', 'yes', 'approve', 'parallel'],
-    readsManifest: true,
-  },
-  provision: { accepts: ['nodes', 'step', 'args', 'markDone', 'yes', 'approve', 'parallel'], readsManifest: true },
-  recreate: {
-    accepts: ['nodes', 'provision', 'cache', 'deletePersistent', 'expectPlan', 'yes', 'approve', 'parallel'],
-    readsManifest: true,
-  },
-  start: { accepts: ['nodes', 'parallel'] },
-  stop: { accepts: ['nodes', 'force', 'parallel'] },
-  restart: { accepts: ['nodes', 'parallel'] },
-  suspend: { accepts: ['nodes', 'parallel'] },
-  resume: { accepts: ['nodes', 'keepClock', 'setClock', 'wait', 'parallel'] },
-  destroy: { accepts: ['nodes', 'yes', 'approve', 'parallel'] },
-  purge: { accepts: ['yes', 'approve', 'parallel'] },
-  'purge --missing': { accepts: ['yes', 'approve', 'parallel', 'env'] },
-  exec: { accepts: ['input', 'env', 'cwd', 'sudo'], concurrent: true },
-  'network log': { accepts: ['nodes', 'source', 'lines'], concurrent: true },
-  'node log': { accepts: ['source', 'lines'], concurrent: true },
-  cp: { accepts: ['recursive', 'preserve'], concurrent: true },
-  port: { accepts: ['protocol'], concurrent: true },
-  inventory: { accepts: [], readsManifest: true, concurrent: true },
-  'run ansible': { accepts: [], readsManifest: true, concurrent: true },
-  'snapshot save': { accepts: ['nodes', 'diskOnly', 'parallel'] },
-  'snapshot list': { accepts: [], concurrent: true },
-  'snapshot restore': { accepts: ['nodes', 'yes', 'approve', 'diskOnly', 'keepClock', 'wait', 'parallel'] },
-  'snapshot delete': { accepts: ['yes', 'approve', 'parallel'] },
-  // The lock of the source is held only until its files are linked, so clones start side by side.
-  clone: {
-    accepts: ['snapshot', 'diskOnly', 'keepClock', 'writableShares', 'disposeOnExit', 'parallel'],
-    concurrent: true,
-  },
-  'network partition': { accepts: ['network', 'linkDown', 'from', 'oneWay'] },
-  'network delay': { accepts: ['lossPercent', 'network'] },
-  'network heal': { accepts: ['nodes', 'network'] },
-  'fault disk': { accepts: ['stall', 'errors', 'iops'] },
-  'fault pause': { accepts: [] },
-  'fault heal': { accepts: ['nodes'] },
-} satisfies { [Name in WorkerOperation]: ManifestUse<Name> & Pick<Call, 'concurrent'> & { accepts: ArgumentName[] } };
-
-/** The library loads no other layer, so the compiler checks its copy of this trait. */
-type ManifestUse<Name> =
-  Name extends NameWith<{ manifest: 'none' }> ? { readsManifest?: never } : { readsManifest: true };
+/** The options of the methods that do more than their operation's spec says. */
+const ownOptions: { readonly [Name in OperationName]?: readonly ArgumentName[] } = {
+  exec: ['input', 'env', 'cwd', 'sudo'],
+  'network log': ['source', 'lines'],
+  'node log': ['source', 'lines'],
+};
 
 /** The results that differ from the operation's own. The compiler checks the public types against them. */
 interface Rendered {
@@ -87,7 +27,7 @@ interface Rendered {
   inventory: ConnectionInventory;
 }
 
-type JsonOf<Name extends WorkerOperation> = Name extends keyof Rendered
+type JsonOf<Name extends OperationName> = Name extends keyof Rendered
   ? Rendered[Name]
   : ResultOf<Name> extends { readonly report: OperationReport }
     ? WithWarningText<OperationReport>
@@ -106,7 +46,7 @@ export async function purgeMissing(options: Public.PurgeMissingOptions = {}): Re
   const problem = describeOldNode(process.version);
   if (problem !== null) throw localError('tool_missing', problem);
   const operation = 'purge --missing';
-  checkOptions('purgeMissing', options, commands[operation].accepts);
+  checkOptions('purgeMissing', options, ['env'], operation);
   const { yes, parallel, approve, onEvent, signal = new AbortController().signal } = options;
   // The call needs no lab, so nothing may select one.
   const unset = { NODE_OPTIONS: undefined, PADDOCK_LAB: undefined, PADDOCK_REMOTE: undefined };
@@ -120,42 +60,56 @@ export async function purgeMissing(options: Public.PurgeMissingOptions = {}): Re
 function labMethods(session: Session): Public.Lab {
   return {
     home: session.home,
-    plan: (options) => run(session, 'plan', options),
-    status: (options) => run(session, 'status', options),
-    changes: (options) => run(session, 'changes', options),
-    up: (options) => run(session, 'up', options),
-    resize: (options) => run(session, 'resize', options),
-    reload: (options) => run(session, 'reload', options),
-    recreate: (options) => run(session, 'recreate', options),
-    provision: (options) => run(session, 'provision', options),
+    plan: method(session, 'plan'),
+    status: method(session, 'status'),
+    changes: method(session, 'changes'),
+    up: method(session, 'up'),
+    resize: method(session, 'resize'),
+    reload: method(session, 'reload'),
+    recreate: method(session, 'recreate'),
+    provision: method(session, 'provision'),
     ansiblePlaybook: async (args, options) =>
       run(session, 'run ansible', options, { program: 'ansible-playbook', args: checked('args', args) }),
-    start: (options) => run(session, 'start', options),
-    stop: (options) => run(session, 'stop', options),
-    restart: (options) => run(session, 'restart', options),
-    suspend: (options) => run(session, 'suspend', options),
-    resume: (options) => run(session, 'resume', options),
-    destroy: (options) => run(session, 'destroy', options),
-    purge: (options) => run(session, 'purge', options),
-    inventory: (options) => run(session, 'inventory', options),
+    start: method(session, 'start'),
+    stop: method(session, 'stop'),
+    restart: method(session, 'restart'),
+    suspend: method(session, 'suspend'),
+    resume: method(session, 'resume'),
+    destroy: method(session, 'destroy'),
+    purge: method(session, 'purge'),
+    inventory: method(session, 'inventory'),
     clone: (options) => cloneLab(session, options),
     node: (name) => nodeMethods(session, checked('node', name)),
     port: portMethod(session, null),
-    snapshots: snapshotMethods(session),
-    network: networkMethods(session),
-    faults: faultMethods(session),
+    snapshots: {
+      save: method(session, 'snapshot save'),
+      list: async (options) => (await run(session, 'snapshot list', options)).snapshots,
+      restore: method(session, 'snapshot restore'),
+      delete: method(session, 'snapshot delete'),
+    },
+    network: {
+      partition: async (...args) => (await method(session, 'network partition')(...args)).faults,
+      delay: async (...args) => (await method(session, 'network delay')(...args)).faults,
+      heal: async (options) => (await run(session, 'network heal', options)).faults,
+      refused: async (options) => (await run(session, 'network log', options)).refused,
+    },
+    faults: {
+      disk: method(session, 'fault disk'),
+      pause: method(session, 'fault pause'),
+      heal: method(session, 'fault heal'),
+    },
     dispose: () => session.dispose(),
     [Symbol.asyncDispose]: () => session.dispose(),
   };
 }
 
 async function cloneLab(session: Session, options: Public.CloneOptions = {}): Promise<Public.Lab> {
-  checkOptions('clone', options, commands.clone.accepts);
+  checkOptions('clone', options, ['disposeOnExit'], 'clone');
   const { disposeOnExit, signal, onEvent, ...fields } = options;
   const clone = await session.openTemporary({ disposeOnExit });
   try {
     const request = { ...fields, target: { home: clone.home } };
-    await session.call({ ...commands.clone, operation: 'clone', request, signal, onEvent, target: clone });
+    await session.call({ operation: 'clone', request, signal, onEvent, target: clone });
     return labMethods(clone);
   } catch (error) {
     await clone.dispose().catch(() => undefined);
@@ -179,8 +133,7 @@ function nodeMethods(session: Session, node: string): Public.LabNode {
     },
     async logs(options) {
       if (options?.source === 'network') return (await run(session, 'network log', options, { nodes: [node] })).text;
-      const request = { node, source: options?.source ?? 'serial', lines: options?.lines ?? defaultLogLines };
-      return (await run(session, 'node log', options, request)).text;
+      return (await run(session, 'node log', options, { node })).text;
     },
     port: portMethod(session, node),
     upload: (hostPath, guestPath, options) => copy('to_node', hostPath, guestPath, options),
@@ -201,47 +154,27 @@ function guestVariables(env: NonNullable<Public.ExecOptions['env']>): RequestOf<
   return Object.fromEntries(entries.map(([name, value]) => [checked('variable', name), value ?? null]));
 }
 
-function snapshotMethods(session: Session): Public.Lab['snapshots'] {
-  return {
-    save: async (name, options) => run(session, 'snapshot save', options, { name: checked('name', name) }),
-    list: async (options) => (await run(session, 'snapshot list', options)).snapshots,
-    restore: async (name, options) => run(session, 'snapshot restore', options, { name: checked('name', name) }),
-    delete: async (name, options) => run(session, 'snapshot delete', options, { name: checked('name', name) }),
-  };
-}
-
-function networkMethods(session: Session): Public.Lab['network'] {
-  return {
-    partition: async (nodes, options) =>
-      (await run(session, 'network partition', options, { nodes: checked('nodes', nodes) })).faults,
-    async delay(node, delayMs, options) {
-      const args = { node: checked('node', node), delayMs: checked('delayMs', delayMs) };
-      return (await run(session, 'network delay', options, args)).faults;
-    },
-    heal: async (options) => (await run(session, 'network heal', options)).faults,
-    refused: async (options) => (await run(session, 'network log', options)).refused,
-  };
-}
-
-function faultMethods(session: Session): Public.Lab['faults'] {
-  return {
-    disk: async (node, disk, options) =>
-      run(session, 'fault disk', options, { node: checked('node', node), disk: checked('disk', disk) }),
-    pause: async (nodes, options) => run(session, 'fault pause', options, { nodes: checked('nodes', nodes) }),
-    heal: (options) => run(session, 'fault heal', options),
-  };
+/** The method takes the required arguments of its operation, and then the options. */
+function method<Name extends OperationName>(session: Session, operation: Name) {
+  const count = requiredFields(operation).length;
+  return async (...args: readonly unknown[]): Promise<JsonOf<Name>> =>
+    run(session, operation, args[count] as ContextOptions, namedArguments(operation, args) as RequestOf<Name>);
 }
 
 /** The request consists of `args` and the options that are data. */
-async function run<Name extends WorkerOperation>(
+async function run<Name extends OperationName>(
   session: Session,
   operation: Name,
   options: ContextOptions = {},
   args?: RequestOf<Name>,
 ): Promise<JsonOf<Name>> {
-  const { accepts, ...traits } = commands[operation];
-  checkOptions(operation === 'run ansible' ? 'ansiblePlaybook' : operation, options, accepts);
+  checkOptions(
+    operation === 'run ansible' ? 'ansiblePlaybook' : operation,
+    options,
+    ownOptions[operation] ?? [],
+    operation,
+  );
   const { signal, onEvent, approve, input, ...fields } = options;
   const request = { ...fields, ...args };
-  return (await session.call({ ...traits, operation, request, signal, onEvent, approve, input })) as JsonOf<Name>;
+  return (await session.call({ operation, request, signal, onEvent, approve, input })) as JsonOf<Name>;
 }

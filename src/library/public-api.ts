@@ -1,5 +1,6 @@
-// The public interface of the library. With generated-types.ts, it forms the declaration file, so it imports nothing.
+// The public interface of the library. With generated-types.ts, it forms the declaration file, so it imports nothing else.
 /// <reference lib="esnext.disposable" />
+import type { OperationOptions } from './generated-types.ts';
 
 /** Selects a lab, as the CLI does. Starts no nodes. */
 export declare function openLab(options?: OpenOptions): Promise<Lab>;
@@ -7,7 +8,7 @@ export declare function openLab(options?: OpenOptions): Promise<Lab>;
 /** Purges the labs of removed Git worktrees, as `paddock purge --missing` does. */
 export declare function purgeMissing(options?: PurgeMissingOptions): Promise<readonly MissingLab[]>;
 
-export interface PurgeMissingOptions extends ApprovalOptions, ParallelOptions, Pick<OpenOptions, 'env'> {}
+export type PurgeMissingOptions = Options<'purge --missing'> & Pick<OpenOptions, 'env'>;
 
 export interface MissingLab {
   readonly name: string | null;
@@ -72,50 +73,6 @@ export interface CallOptions {
   readonly onEvent?: ((event: LabEvent) => unknown) | undefined;
 }
 
-export interface NodeOptions extends CallOptions {
-  /** Defaults to all nodes. An empty list is an error. */
-  readonly nodes?: readonly string[] | undefined;
-}
-
-export interface ParallelOptions {
-  /** How many nodes may work at the same time. The default depends on the host. */
-  readonly parallel?: number | undefined;
-}
-
-export interface WaitOptions {
-  /** With `false`, the call returns once the VMs run and does not log in to the guests. */
-  readonly wait?: boolean | undefined;
-}
-
-export interface ApplyOptions extends NodeOptions, ParallelOptions {
-  /** Fails unless the plan has this hash. */
-  readonly expectPlan?: string | undefined;
-}
-
-export interface StepOptions {
-  /** With `false`, the steps of `vm_provision` stay pending. */
-  readonly provision?: boolean | undefined;
-}
-
-export interface CacheOptions {
-  /** Starts an empty or recreated lab from the last template that fits, and saves new ones. `plan` only previews that. The default is `vm_cache`. */
-  readonly cache?: boolean | undefined;
-}
-
-export interface FromOptions {
-  /** The name or the directory of a lab. An empty lab starts from a copy of its disks, secrets included. `plan` only previews that. */
-  readonly fromLab?: string | undefined;
-}
-
-export interface ProvisionOptions extends NodeOptions, ParallelOptions, ApprovalOptions {
-  /** Runs only this step, even if it has run before. */
-  readonly step?: string | undefined;
-  /** Further arguments for the playbook of `step`. Such a run leaves the step's record unchanged. */
-  readonly args?: readonly string[] | undefined;
-  /** Records `step` as done without running it. */
-  readonly markDone?: boolean | undefined;
-}
-
 /** A call that deletes data, or that gives more of the host to a guest that can edit the manifest, needs `yes` or `approve`. */
 export interface ApprovalOptions extends CallOptions {
   readonly yes?: boolean | undefined;
@@ -125,33 +82,27 @@ export interface ApprovalOptions extends CallOptions {
     | undefined;
 }
 
-export interface UpOptions extends ApplyOptions, StepOptions, CacheOptions, FromOptions, ApprovalOptions {
-  /** Saves each data disk that proves to be corrupt as a snapshot, and reformats it. Needs `yes` or `approve`. */
-  readonly resetCorruptDisks?: boolean | undefined;
-}
+/** The options of an operation's method. */
+type Options<Name extends keyof OperationOptions> = OperationOptions[Name] &
+  ('yes' extends keyof OperationOptions[Name] ? ApprovalOptions : CallOptions);
 
-export interface RecreateOptions extends ApplyOptions, StepOptions, CacheOptions, ApprovalOptions {
-  /** Also deletes the persistent and retained disks of the nodes. A node that keeps such a disk cannot use the cache. */
-  readonly deletePersistent?: boolean | undefined;
-}
+export type UpOptions = Options<'up'>;
+export type RecreateOptions = Options<'recreate'>;
+export type ProvisionOptions = Options<'provision'>;
+export type ResumeOptions = Options<'resume'>;
+export type ChangesOptions = Options<'changes'>;
+export type CopyOptions = Options<'cp'>;
+export type NodeOptions = CallOptions & Pick<UpOptions, 'nodes'>;
+export type ApplyOptions = NodeOptions & Pick<UpOptions, 'parallel' | 'expectPlan'>;
+export type ParallelOptions = Pick<UpOptions, 'parallel'>;
+export type StepOptions = Pick<UpOptions, 'provision'>;
+export type CacheOptions = Pick<UpOptions, 'cache'>;
+export type FromOptions = Pick<UpOptions, 'fromLab'>;
+export type WaitOptions = Pick<ResumeOptions, 'wait'>;
+export type ClockOptions = Pick<ResumeOptions, 'keepClock'>;
+export type NetworkOptions = Pick<Options<'network heal'>, 'network'>;
 
-export interface ClockOptions {
-  /** Leaves the guests' clocks at the time when their memory was saved. Later calls do not set them either. */
-  readonly keepClock?: boolean | undefined;
-}
-
-export interface ResumeOptions extends NodeOptions, ClockOptions, ParallelOptions, WaitOptions {
-  /** Sets clocks that were kept, also on running nodes. */
-  readonly setClock?: boolean | undefined;
-}
-
-export interface CloneOptions extends CallOptions, ParallelOptions, ClockOptions {
-  /** Clones this snapshot instead of the current state. */
-  readonly snapshot?: string | undefined;
-  /** Copies no memory, so the nodes of the clone boot. */
-  readonly diskOnly?: boolean | undefined;
-  /** Lets the clone write to the source's shared directories. */
-  readonly writableShares?: boolean | undefined;
+export interface CloneOptions extends Options<'clone'> {
   /** Purges the clone when this process ends. Defaults to the setting of the source. */
   readonly disposeOnExit?: boolean | undefined;
 }
@@ -159,14 +110,14 @@ export interface CloneOptions extends CallOptions, ParallelOptions, ClockOptions
 export interface Lab extends AsyncDisposable {
   /** The lab directory, for `paddock --home`. */
   readonly home: string;
-  plan(options?: NodeOptions & CacheOptions & FromOptions): Promise<Plan>;
+  plan(options?: Options<'plan'>): Promise<Plan>;
   /** With `check`, also logs in to the guests and sets `healthy`. An unhealthy node does not make the call fail. */
-  status(options?: NodeOptions & { readonly check?: boolean | undefined }): Promise<Status>;
+  status(options?: Options<'status'>): Promise<Status>;
   /** Compares the guests with a record. With only `save`, it records them and compares nothing. */
   changes(options?: ChangesOptions): Promise<GuestChanges>;
   up(options?: UpOptions): Promise<Operation>;
-  resize(options?: ApplyOptions & ApprovalOptions & { readonly restart?: boolean }): Promise<Operation>;
-  reload(options?: ApplyOptions & StepOptions & ApprovalOptions & { readonly shares?: boolean }): Promise<Operation>;
+  resize(options?: Options<'resize'>): Promise<Operation>;
+  reload(options?: Options<'reload'>): Promise<Operation>;
   recreate(options?: RecreateOptions): Promise<Operation>;
   /** Runs the pending steps of the manifest. */
   provision(options?: ProvisionOptions): Promise<Operation>;
@@ -175,13 +126,13 @@ export interface Lab extends AsyncDisposable {
     args: readonly string[],
     options?: CallOptions,
   ): Promise<ExecResult & PlaybookReport & RunRefusals & RunFailedUnits>;
-  start(options?: NodeOptions & ParallelOptions): Promise<Operation>;
-  stop(options?: NodeOptions & ParallelOptions & { readonly force?: boolean }): Promise<Operation>;
-  restart(options?: NodeOptions & ParallelOptions): Promise<Operation>;
-  suspend(options?: NodeOptions & ParallelOptions): Promise<Operation>;
+  start(options?: Options<'start'>): Promise<Operation>;
+  stop(options?: Options<'stop'>): Promise<Operation>;
+  restart(options?: Options<'restart'>): Promise<Operation>;
+  suspend(options?: Options<'suspend'>): Promise<Operation>;
   resume(options?: ResumeOptions): Promise<Operation>;
-  destroy(options?: NodeOptions & ParallelOptions & ApprovalOptions): Promise<Operation>;
-  purge(options?: ApprovalOptions & ParallelOptions): Promise<Operation>;
+  destroy(options?: Options<'destroy'>): Promise<Operation>;
+  purge(options?: Options<'purge'>): Promise<Operation>;
   /** The Ansible connection variables of each host, as `paddock inventory --json` prints them. */
   inventory(options?: CallOptions): Promise<Inventory>;
   /** Copies the lab, with its running programs, into a temporary lab. Disposing of the clone deletes it. */
@@ -190,39 +141,18 @@ export interface Lab extends AsyncDisposable {
   /** The same as `node(name).port`, for the control node. */
   port: LabNode['port'];
   readonly snapshots: {
-    save(name: string, options?: NodeOptions & ParallelOptions & { readonly diskOnly?: boolean }): Promise<Operation>;
+    save(name: string, options?: Options<'snapshot save'>): Promise<Operation>;
     list(options?: CallOptions): Promise<readonly Snapshot[]>;
-    restore(
-      name: string,
-      options?: NodeOptions &
-        ApprovalOptions &
-        ParallelOptions &
-        ClockOptions &
-        WaitOptions & { readonly diskOnly?: boolean },
-    ): Promise<Operation>;
-    delete(name: string, options?: ApprovalOptions & ParallelOptions): Promise<Operation>;
+    restore(name: string, options?: Options<'snapshot restore'>): Promise<Operation>;
+    delete(name: string, options?: Options<'snapshot delete'>): Promise<Operation>;
   };
   /** The methods that change a fault return all active faults. */
   readonly network: {
     /** Cuts the nodes off from the rest of the lab. `exec` still reaches them. With `linkDown`, their NICs lose the carrier. */
-    partition(
-      nodes: readonly string[],
-      options?: CallOptions &
-        NetworkOptions & {
-          readonly linkDown?: boolean;
-          /** Cuts the nodes off only from these nodes or groups. */
-          readonly from?: readonly string[] | undefined;
-          /** With `from`, drops only the packets that `nodes` send. */
-          readonly oneWay?: boolean | undefined;
-        },
-    ): Promise<readonly NetworkFault[]>;
+    partition(nodes: readonly string[], options?: Options<'network partition'>): Promise<readonly NetworkFault[]>;
     /** Delays or drops the packets that the node sends. */
-    delay(
-      node: string,
-      delayMs: number,
-      options?: CallOptions & NetworkOptions & { readonly lossPercent?: number },
-    ): Promise<readonly NetworkFault[]>;
-    heal(options?: NodeOptions & NetworkOptions): Promise<readonly NetworkFault[]>;
+    delay(node: string, delayMs: number, options?: Options<'network delay'>): Promise<readonly NetworkFault[]>;
+    heal(options?: Options<'network heal'>): Promise<readonly NetworkFault[]>;
     /** The destinations that `vm_internet` lists have refused, the oldest first. */
     refused(options?: NodeOptions): Promise<readonly Refusal[]>;
   };
@@ -232,11 +162,12 @@ export interface Lab extends AsyncDisposable {
     disk(
       node: string,
       disk: string,
-      options: CallOptions & ({ readonly stall: true } | { readonly errors: true } | { readonly iops: number }),
+      options: Options<'fault disk'> &
+        ({ readonly stall: true } | { readonly errors: true } | { readonly iops: number }),
     ): Promise<ActiveFaults>;
-    pause(nodes: readonly string[], options?: CallOptions): Promise<ActiveFaults>;
+    pause(nodes: readonly string[], options?: Options<'fault pause'>): Promise<ActiveFaults>;
     /** Also heals the network. */
-    heal(options?: NodeOptions): Promise<ActiveFaults>;
+    heal(options?: Options<'fault heal'>): Promise<ActiveFaults>;
   };
   /** Interrupts unfinished calls. Purges a temporary lab, and leaves any other lab as it is. */
   dispose(): Promise<void>;
@@ -248,10 +179,7 @@ export interface LabNode {
   /** The end of a log that the host keeps, so the guest need not answer. */
   logs(options?: LogOptions): Promise<string>;
   /** The host port that is forwarded to a guest port, such as `5432` or `'5353/udp'`. */
-  port(
-    guestPort: number | string,
-    options?: CallOptions & { readonly protocol?: 'tcp' | 'udp' | undefined },
-  ): Promise<number>;
+  port(guestPort: number | string, options?: Options<'port'>): Promise<number>;
   upload(hostPath: string, guestPath: string, options?: CopyOptions): Promise<void>;
   download(guestPath: string, hostPath: string, options?: CopyOptions): Promise<void>;
 }
@@ -264,23 +192,6 @@ export interface ExecOptions extends CallOptions {
   readonly cwd?: string | undefined;
   /** Runs the program as root. */
   readonly sudo?: boolean | undefined;
-}
-
-export interface ChangesOptions extends NodeOptions {
-  /** Records the guests under this name, and replaces an earlier record of that name. */
-  readonly save?: string | undefined;
-  /** Defaults to the latest record of each node. */
-  readonly since?: string | undefined;
-  /** Compares this record instead of the running guests. */
-  readonly until?: string | undefined;
-  /** Adds the changed lines of the text files that all users can read. */
-  readonly patch?: boolean | undefined;
-  /** Like `patch`, but includes the files that may hold secrets. */
-  readonly showPrivate?: boolean | undefined;
-  /** Folds nothing, and also lists the noise. */
-  readonly all?: boolean | undefined;
-  /** Paths and names to treat as noise, in the syntax of .gitignore. */
-  readonly ignore?: readonly string[] | undefined;
 }
 
 export interface GuestChanges {
@@ -351,12 +262,6 @@ export interface LogOptions extends CallOptions {
   readonly source?: 'serial' | 'qemu' | 'provision' | 'network' | undefined;
   /** Defaults to 100. */
   readonly lines?: number | undefined;
-}
-
-export interface CopyOptions extends CallOptions {
-  readonly recursive?: boolean | undefined;
-  /** Keeps modification times and modes. */
-  readonly preserve?: boolean | undefined;
 }
 
 export interface ExecResult {
@@ -579,11 +484,6 @@ export interface Snapshot {
   readonly createdAt: string;
   readonly sizeBytes: number;
   readonly nodes: readonly { readonly name: string; readonly running: boolean; readonly memory: boolean }[];
-}
-
-export interface NetworkOptions {
-  /** `inventory`, or a network of `vm_nics`. The default is all networks. */
-  readonly network?: string | undefined;
 }
 
 /** Without `network`, a fault affects all networks. */

@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
-import type { ReapRequest } from '../api/worker-protocol.ts';
+import type { ReapRequest } from '../operations/worker-protocol.ts';
 import { workerPath } from './worker-process.ts';
 
 export interface Reaper {

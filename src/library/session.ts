@@ -2,7 +2,8 @@
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import type { OpenedLab, SelectedLab } from '../api/environment.ts';
-import type { OperationCall, WorkerRequest } from '../api/worker-protocol.ts';
+import { readsManifest, specs } from '../operations/specs.ts';
+import type { OperationCall, WorkerRequest } from '../operations/worker-protocol.ts';
 import { checkOptions } from './arguments.ts';
 import { attempt, localError } from './error.ts';
 import type { ApprovalOptions, OpenOptions } from './public-api.ts';
@@ -14,9 +15,6 @@ import { WorkerPool } from './worker-pool.ts';
 const maxInlineInputLength = 2 ** 20;
 
 export interface Call extends OperationCall, Omit<ApprovalOptions, 'yes'> {
-  readonly readsManifest?: true;
-  /** The call takes no lock, so it does not wait for earlier calls. */
-  readonly concurrent?: true;
   readonly input?: string | Uint8Array | undefined;
   /** The lab that a clone fills. */
   readonly target?: Session;
@@ -127,7 +125,7 @@ export class Session {
     // Unlike a listener for each call, this causes no leak warning when many calls share a signal.
     const signal = call.signal === undefined ? stop.signal : AbortSignal.any([stop.signal, call.signal]);
     const run = (): Promise<unknown> => this.#run(call, signal).finally(() => this.#keepNewLab(call, signal));
-    const result = call.concurrent === true ? run() : enqueue(this.home, signal, run);
+    const result = isConcurrent(call) ? run() : enqueue(this.home, signal, run);
     this.#unfinished.set(stop, result);
     // Node collects a timeout signal to which only `AbortSignal.any` refers, and the timeout then never fires.
     callerSignals.set(stop, call.signal);
@@ -190,7 +188,7 @@ export class Session {
     const pipes = [this.#directory, target && target.#directory].flatMap((directory) => directory?.reaper?.pipe ?? []);
     const lab = { ...location, disposeOnExit };
     const options = { env, signal, pipes, approve: call.approve, listeners: [onEvent, call.onEvent] };
-    if (call.readsManifest === true) {
+    if (readsManifest(operation)) {
       const withManifest = { operation, request: { ...request, file, ignoresProtection: temporary } };
       return callWorker({ ...lab, call: withManifest, file }, { ...options, input: manifest });
     }
@@ -199,11 +197,17 @@ export class Session {
         { ...lab, call: { operation, request: { ...request, ignoresProtection: temporary } } },
         options,
       );
-    if (call.concurrent !== true || operation === 'clone' || input.length > maxInlineInputLength)
+    if (!isConcurrent(call) || operation === 'clone' || input.length > maxInlineInputLength)
       return callWorker({ ...lab, call: { operation, request } }, { ...options, input });
     const inline = operation === 'exec' ? { ...request, inputBase64: Buffer.from(input).toString('base64') } : request;
     return callWorker({ ...lab, call: { operation, request: inline } }, { ...options, pool: this.#pool });
   }
+}
+
+/** A call that takes no lock does not wait for earlier calls. A clone holds its source's lock only until the files are linked. */
+function isConcurrent({ operation }: Call): boolean {
+  const { changes } = specs[operation];
+  return changes === 'nothing' || changes === 'guest' || operation === 'clone';
 }
 
 const callerSignals = new WeakMap<AbortController, AbortSignal | undefined>();

@@ -3,7 +3,7 @@
 import { promises as fs } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import type { ReapRequest } from '../api/worker-protocol.ts';
+import type { ReapRequest } from '../operations/worker-protocol.ts';
 import { attempt } from './error.ts';
 import { type Reaper, startReaper } from './reaper.ts';
 

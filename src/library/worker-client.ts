@@ -1,7 +1,7 @@
 // Runs a call in a worker process. The state lock belongs to a process, and recovery relies on a failed owner being
 // dead, so only calls that take no lock share workers.
-import type { WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
 import type { DisplayEvent } from '../core/events.ts';
+import type { WorkerReply, WorkerRequest } from '../operations/worker-protocol.ts';
 import { attempt, interruptedError, localError, PaddockError } from './error.ts';
 import type { ApprovalOptions, CallOptions, LabEvent } from './public-api.ts';
 import type { WorkerPool } from './worker-pool.ts';

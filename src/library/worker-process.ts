@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
-import type { CallerMessage, WorkerMessage, WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
+import type { CallerMessage, WorkerMessage, WorkerReply, WorkerRequest } from '../operations/worker-protocol.ts';
 
 export const workerPath = join(import.meta.dirname, 'worker.cjs');
 

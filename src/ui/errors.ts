@@ -6,7 +6,7 @@ import { orderSuggestions } from '../core/errors/hints.ts';
 import { failureTexts } from '../core/errors/reasons.ts';
 import { affectedNodes, type Failure } from '../core/errors/result.ts';
 import type { FailedCommand } from '../core/state/step-status.ts';
-import { type CallName, isCallName, readsManifest } from '../core/traits.ts';
+import { type CallName, isCallName, readsManifest } from '../operations/specs.ts';
 import type { Terminal } from './format.ts';
 
 /** One failure in JSON output. */

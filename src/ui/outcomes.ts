@@ -1,11 +1,15 @@
 // The outcome of a call in the forms that the CLI and the library present, with the commands to suggest next.
-import { commandLine, type CommandRequest, withoutApproval } from '../core/command-line.ts';
+import type { SelectedLab } from '../api/environment.ts';
 import { needsAnotherDisk } from '../core/errors/boot.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
-import { failure, type Failure, type Reason } from '../core/errors/result.ts';
+import { type Failed, failure, type Failure, type Reason } from '../core/errors/result.ts';
+import { lockoutOf } from '../core/guest/lockout.ts';
+import type { ManifestOptions } from '../core/manifest/loaded.ts';
 import type { OperationReport } from '../core/report/reports.ts';
 import { finishRecreateCommands, finishWithUp } from '../core/report/unfinished-recreate.ts';
+import { commandLine, type CommandRequest, withoutApproval } from '../operations/command-line.ts';
+import type { CallName } from '../operations/specs.ts';
 import {
   commandFailureJson,
   type CommandFailureJson,
@@ -15,8 +19,6 @@ import {
 } from './errors.ts';
 import { operationJson, operationText } from './status.ts';
 import { suggestedByWarnings } from './warnings.ts';
-import { lockoutOf } from '../core/guest/lockout.ts';
-import type { ManifestOptions } from '../core/manifest/loaded.ts';
 
 export interface Output {
   /** Printed for `--json` and `--yaml`. */
@@ -86,6 +88,10 @@ export function success(output: Output): FinalOutcome {
   return { kind: 'result', exit: 0, ...output };
 }
 
+export function failedOutcome({ failures }: Pick<Failed, 'failures'>): FailedOutcome {
+  return { kind: 'failed', failures, report: null };
+}
+
 /** Describes a failed command for the CLI and the library, including the failed nodes and the command to retry. */
 export function failedOutcomeJson(outcome: FailedOutcome, options: InvocationOptions): CommandFailureJson {
   const { report, firstSuggestion = null } = outcome;
@@ -103,7 +109,7 @@ export function failedOutcomeJson(outcome: FailedOutcome, options: InvocationOpt
 
 /** Converts the report of a change to an outcome, with a retry command if it is incomplete. */
 export async function operationOutcome(
-  command: string,
+  command: CallName,
   report: OperationReport,
   context: ReportContext,
 ): Promise<FinalOutcome> {
@@ -149,7 +155,7 @@ export async function operationOutcome(
 }
 
 /** Returns the commands that resume only the unfinished work, in order. */
-export function retryCommands(command: string, report: OperationReport, repeated: Repeated): readonly NextCommand[] {
+export function retryCommands(command: CallName, report: OperationReport, repeated: Repeated): readonly NextCommand[] {
   if (report.status === 'complete') return [];
   // Repeating the restore would undo the repair of a lock-out.
   const isLockedOut = lockoutOf(report.failures.map((each) => each.failure)) !== undefined;
@@ -162,7 +168,7 @@ export function retryCommands(command: string, report: OperationReport, repeated
   return finishRecreateCommands(report.remainder, request, { mayHaveSteps: report.provisioning !== undefined });
 }
 
-function retryCommand(command: string, report: OperationReport, asked: CommandRequest): NextCommand {
+function retryCommand(command: CallName, report: OperationReport, asked: CommandRequest): NextCommand {
   // For `up`, the cache serves only an empty lab.
   const isTooLate = command === 'up' && report.nodes.some(({ state }) => state !== 'destroyed');
   const request = asked.cache === true && isTooLate ? { ...asked, cache: undefined } : asked;
@@ -230,4 +236,12 @@ function unfinishedNodes({ nodes, failures, steps }: OperationReport): readonly 
 /** A retry cannot read stdin again, so it uses the saved manifest. */
 function retryManifest({ commandOptions: { file }, savedManifest }: ReportContext): string | null {
   return file === '-' ? (savedManifest ?? file) : file;
+}
+
+/** Names the lab and its server in the JSON of `status` and `plan`. */
+export function withLabDetails(outcome: FinalOutcome, command: CallName, lab: SelectedLab): FinalOutcome {
+  if (outcome.kind === 'failed' || (command !== 'status' && command !== 'plan')) return outcome;
+  const { name, remote } = lab;
+  const place = { ...(name !== null && { lab: name }), ...(remote !== undefined && { server: remote.server }) };
+  return { ...outcome, json: Object.assign(place, outcome.json) };
 }

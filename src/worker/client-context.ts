@@ -1,19 +1,19 @@
 // The context of an operation on a server. The ports that need the user or the project call the client.
 import { readFile } from 'node:fs/promises';
-import { normalize, isAbsolute, join } from 'node:path';
+import { isAbsolute, join, normalize } from 'node:path';
 import { type PassThrough, Writable } from 'node:stream';
 import { userHome } from '../api/compose.ts';
 import type { OperationContext, OutputSink } from '../api/context.ts';
 import type { Environment, LabPorts, Streams } from '../api/environment.ts';
-import { openContext } from '../api/open-context.ts';
-import { type Channel, receivePayload, withTransferDirectory } from '../api/remote/adapters.ts';
-import type { ClientFunctions, ServerCall } from '../api/remote/protocol.ts';
 import { isBelow } from '../core/base/paths.ts';
 import type { Checkout } from '../core/checkouts/model.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { DownloadProgress } from '../core/image/records.ts';
 import { type Payload, payloadChunkBytes } from '../core/provision/launch.ts';
 import type { FileTree } from '../core/provision/trees.ts';
+import { openContext } from '../operations/open-context.ts';
+import { type Channel, receivePayload, withTransferDirectory } from '../operations/remote/adapters.ts';
+import type { ClientFunctions, ServerCall } from '../operations/remote/protocol.ts';
 import type { Checkouts } from '../ports/checkouts.ts';
 import type { ClientProject } from '../ports/client.ts';
 import type { StepHost } from '../ports/provision.ts';

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ReapRequest } from '../api/worker-protocol.ts';
+import type { ReapRequest } from '../operations/worker-protocol.ts';
 import { runCall } from './run-call.ts';
 
 const pollMs = 200;

@@ -1,29 +1,27 @@
 // Chooses the lab of a library call, runs its operation and builds the reply.
 import type { Environment } from '../api/environment.ts';
-import { chooseLab } from '../api/selection/lab-choice.ts';
-import { withLabAdvice } from '../api/selection/advice.ts';
-import { finishCall } from '../api/finish-call.ts';
-import { openContext } from '../api/open-context.ts';
-import { suggestedManifest } from '../api/operations.ts';
-import type { OperationCall, WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
+import { chooseLab } from '../api/selection/selection.ts';
 import type { Failure } from '../core/errors/result.ts';
 import type { DisplayEvent, Event } from '../core/events.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
-import { readsManifest } from '../core/traits.ts';
+import { finishCall } from '../operations/finish-call.ts';
+import { withLabAdvice } from '../operations/labs/advice.ts';
+import { openContext } from '../operations/open-context.ts';
+import { perform, suggestionContext } from '../operations/perform.ts';
+import { readsManifest } from '../operations/specs.ts';
+import type { OperationCall, WorkerReply, WorkerRequest } from '../operations/worker-protocol.ts';
 import { commandFailureJson } from '../ui/errors.ts';
-import { failedOutcomeJson, failureOptions } from '../ui/outcomes.ts';
-import { withLabDetails } from '../ui/results.ts';
+import { failedOutcomeJson, failureOptions, withLabDetails } from '../ui/outcomes.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';
-import { callOperation } from './calls.ts';
 
 type CallRequest = Omit<WorkerRequest, 'canApprove'>;
 
-interface Caller extends Pick<Environment, 'signal' | 'approver'> {
+interface Client extends Pick<Environment, 'signal' | 'approver'> {
   readonly notify: (event: DisplayEvent) => Promise<unknown>;
 }
 
-export function runCall(request: CallRequest, caller: Caller): Promise<WorkerReply> {
-  return request.call === null ? select(request) : run(request.call, request, caller);
+export function runCall(request: CallRequest, client: Client): Promise<WorkerReply> {
+  return request.call === null ? select(request) : run(request.call, request, client);
 }
 
 /** Selects the lab that `up` would use, and writes nothing. */
@@ -36,7 +34,7 @@ async function select({ cwd, home, lab, remote, file }: CallRequest): Promise<Wo
 async function run(
   call: OperationCall,
   request: CallRequest,
-  { notify: send, ...caller }: Caller,
+  { notify: send, ...client }: Client,
 ): Promise<WorkerReply> {
   const { home, lab, remote, cwd, file = null } = request;
   const command = call.operation;
@@ -47,7 +45,7 @@ async function run(
     home: home ?? process.env['PADDOCK_HOME'] ?? null,
     image: needsManifest ? repeatedImage(process.env) : undefined,
   };
-  const location = { ...caller, env: process.env, cwd, home, streams: process };
+  const location = { ...client, env: process.env, cwd, home, streams: process };
   const notify = async (event: Event): Promise<void> => {
     await send(toDisplayEvent(event, repeated));
   };
@@ -72,13 +70,14 @@ async function run(
     openEvents: () => Promise.resolve({ emit: (event) => void send(toDisplayEvent(event, commandOptions)) }),
   };
   const context = openContext(choice, environment);
-  const view = { commandOptions, findManifest: () => suggestedManifest(context) };
+  const caller = { ...context, commandOptions, color: false, verbose: false };
   try {
-    const outcome = withLabDetails(await callOperation(call, context, view), command, selected);
+    const outcome = withLabDetails(await perform(command, call.request, caller), command, selected);
     for (const event of await finishCall(command, context)) await notify(event);
     if (outcome.kind === 'result') return { kind: 'result', json: outcome.json };
     const options =
-      outcome.commandOptions ?? (await failureOptions(outcome.failures, { ...view, readsManifest: needsManifest }));
+      outcome.commandOptions ??
+      (await failureOptions(outcome.failures, { ...suggestionContext(caller), readsManifest: needsManifest }));
     const failures = await withLabAdvice(outcome.failures, command, context);
     return { kind: 'failed', error: failedOutcomeJson({ ...outcome, failures }, options) };
   } finally {

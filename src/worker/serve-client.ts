@@ -4,8 +4,11 @@ import type { Socket } from 'node:net';
 import { basename, join } from 'node:path';
 import { PassThrough, type Writable } from 'node:stream';
 import { composeState, labRegistry, signalJobs } from '../api/compose.ts';
-import { describeException } from '../api/open-context.ts';
-import { localOperations } from '../api/operations.ts';
+import { mapStrings } from '../core/base/text.ts';
+import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { readyLine } from '../core/remote/scripts.ts';
+import { localOperations } from '../operations/call.ts';
+import { describeException } from '../operations/open-context.ts';
 import {
   type ChunkSource,
   hasRequestedLock,
@@ -15,17 +18,14 @@ import {
   serverLabDirectory,
   withChunkSource,
   withTransferDirectory,
-} from '../api/remote/adapters.ts';
+} from '../operations/remote/adapters.ts';
 import {
   type ClientFunctions,
   type ServerCall,
   type ServerFunctions,
   silenceLimitMs,
   type Transfer,
-} from '../api/remote/protocol.ts';
-import { mapStrings } from '../core/base/text.ts';
-import { fail, failure, ok, type Result } from '../core/errors/result.ts';
-import { readyLine } from '../core/remote/scripts.ts';
+} from '../operations/remote/protocol.ts';
 import { abandonCall, abandoned } from './abandon.ts';
 import { CallerLink } from './caller-link.ts';
 import { ask, type ClientSession, openClientContext } from './client-context.ts';

@@ -1,7 +1,7 @@
 // Runs library calls, with an IPC channel in place of the terminal.
-import { describeException } from '../api/open-context.ts';
-import type { CallerMessage, WorkerMessage, WorkerReply, WorkerRequest } from '../api/worker-protocol.ts';
 import { failure } from '../core/errors/result.ts';
+import { describeException } from '../operations/open-context.ts';
+import type { CallerMessage, WorkerMessage, WorkerReply, WorkerRequest } from '../operations/worker-protocol.ts';
 import type { Answer, Confirmation } from '../ports/host.ts';
 import { abandonCall } from './abandon.ts';
 import { CallerLink } from './caller-link.ts';

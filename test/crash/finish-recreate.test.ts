@@ -1,7 +1,7 @@
+import { planOutcome } from '../../src/operations/apply/view.ts';
 import { describe, expect, test } from 'vitest';
-import { operations } from '../../src/api/operations.ts';
-import { recoverText } from '../../src/ui/history.ts';
-import { planOutcome } from '../../src/ui/results.ts';
+import { operations } from '../../src/operations/call.ts';
+import { recoverText } from '../../src/operations/inspect/history-view.ts';
 import { contextOf, modelCli } from '../unit/cli/model-cli.ts';
 import { twoNodes, valueOf } from '../unit/engine/lab.ts';
 import { withSteps } from '../unit/engine/provision/steps-lab.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { acquireLock } from '../../src/engine/runtime/lock.ts';
-import { recover, type RecoverRequest } from '../../src/engine/commands/state/recover.ts';
+import { recover } from '../../src/operations/inspect/recover.ts';
 import { recoverInterrupted } from '../../src/engine/runtime/mutation.ts';
 import { releaseTest } from '../setup/tiers.ts';
 import { lab } from '../unit/engine/lab.ts';
@@ -15,8 +15,8 @@ import { killedLabs } from './model/killed-labs.ts';
 import { checkout } from '../lab/checkout.ts';
 import { allowed } from './recovery-methods.ts';
 
-function requestOf(changes: Partial<RecoverRequest> = {}): RecoverRequest {
-  return { dryRun: false, accept: null, yes: false, signal: new AbortController().signal, ...changes };
+function requestOf(changes = {}) {
+  return { dryRun: false, accept: false, scope: null, yes: false, signal: new AbortController().signal, ...changes };
 }
 
 test.each(modelCases)('recovery of $name only reads evidence and writes state', async (command) => {
@@ -28,7 +28,7 @@ test.each(modelCases)('recovery of $name only reads evidence and writes state', 
     const left = () => cloneLab(killed, 3).ports;
     await recover(recording(left()), requestOf());
     await recover(recording(left()), requestOf({ dryRun: true }));
-    await recover(recording(left()), requestOf({ accept: { nodes: null } }));
+    await recover(recording(left()), requestOf({ accept: true, scope: null }));
     // The recovery that every mutating command begins with.
     const ports = left();
     const session = await acquireLock(ports, { command: 'up', signal: new AbortController().signal });

@@ -2,7 +2,7 @@
 import { rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
-import { withAcceptedAccess } from '../../src/api/host-access.ts';
+import { withAcceptedAccess } from '../../src/operations/apply/host-access.ts';
 import { releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects, workdirShare } from './projects.ts';
 import { openRig } from './run-sequence.ts';

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
 import { commands } from '../../src/cli/command-table.ts';
-import { traits } from '../../src/core/traits.ts';
+import { specs } from '../../src/operations/specs.ts';
 import * as ssh from '../../src/host/ssh/guest.ts';
 import * as store from '../../src/host/state/store.ts';
 import { seed } from '../setup/sampling.ts';
@@ -36,7 +36,7 @@ const met = new Set();
 /** `path` is null once the directory is deleted. `paths` has every path that it has had. */
 const ownerAt = (workspace, path) => ({ path, paths: [path], repository: workspace.repositoryOf(path) });
 
-const isSession = ({ command }: Line) => traits[command].changes === 'guest';
+const isSession = ({ command }: Line) => specs[command].changes === 'guest';
 
 class Trial {
   /** By lab. A lab that was named outside every project has no owner. */

@@ -1,11 +1,11 @@
 // Gives the manifest that `init` writes its lab.
 import { dirname } from 'node:path';
 import { ok, type Result } from '../../core/errors/result.ts';
-import { directories } from '../compose.ts';
+import { directories } from '../compose-state.ts';
 import type { SelectedLab } from '../environment.ts';
-import { locateLab } from '../remote/locate.ts';
 import { registerLab, rememberServer, requireClaimable } from './claims.ts';
-import { type LabQuery, selectLab } from './select-lab.ts';
+import { type LabQuery, selectLab } from './rule.ts';
+import { locateLab } from './server.ts';
 
 interface NewProject {
   readonly path: string;

@@ -2,7 +2,7 @@
 import { nearestName } from '../../core/base/text.ts';
 import { plainCommand } from '../../core/errors/catalog.ts';
 import { didYouMean } from '../../core/errors/hints.ts';
-import { type CallName, traits } from '../../core/traits.ts';
+import { type CallName, specs } from '../../operations/specs.ts';
 import { labRegistry } from '../compose-state.ts';
 import type { SelectedLab as Lab } from '../environment.ts';
 import { isInPlace, type Labs } from './records.ts';
@@ -20,18 +20,18 @@ export async function notesOnLabs(labs: Labs, command: CallName, lab: Lab, chose
     notes.push(`created lab ${name} for ${directory}${caveat}`);
   }
   const names = labs.all.map((each) => each.name);
-  // These commands succeed without a lab.
-  const isMissing = ['status', 'destroy', 'purge'].includes(command) && !names.includes(name) && !chosen.remote;
+  const { pointsOut, lab: need } = specs[command];
+  const isMissing = pointsOut === 'missing lab' && !names.includes(name) && !chosen.remote;
   if (isMissing && lab.selectedBy === 'name')
     notes.push(`note: no lab is named ${name}${didYouMean(nearestName(name, names))}`);
-  if (lab.selectedBy !== 'directory' || traits[command].lab === 'unused') return notes;
+  if (lab.selectedBy !== 'directory' || need === 'unused') return notes;
   const [other] = lab.project === null ? labs.at(directory).filter(isInPlace) : [];
   if (other !== undefined)
     notes.push(
       `note: this project has no main lab. To use its lab ${other.name}, run: ${attach(other.name, directory)}`,
     );
   else if (isMissing && names.length > 0) notes.push('note: this project has no lab. To use another, add --lab NAME');
-  if (lab.project !== null && !['up', 'plan', 'status', 'destroy', 'purge'].includes(command)) return notes;
+  if (lab.project !== null && pointsOut === undefined) return notes;
   for (const old of labs.at(directory)) {
     if (isInPlace(old) || old.name === name || (await labRegistry.contents(old.home)) === 'nothing') continue;
     notes.push(

@@ -27,7 +27,7 @@ export interface CacheScope {
 
 export interface Rebuild {
   readonly desired: ResolvedLab | null;
-  readonly wait: 'ready' | 'running';
+  readonly wait: boolean;
   /** The nodes that get a new instance, each with the persistent disks that the command deletes. */
   readonly newNodes: ReadonlyMap<NodeName, readonly DiskRef[]>;
 }

@@ -66,7 +66,7 @@ export interface Miss {
 interface CacheRequest {
   readonly desired: ResolvedLab | null;
   readonly scope: readonly string[] | null;
-  readonly wait: 'ready' | 'running';
+  readonly wait: boolean;
 }
 
 /** Returns why the command can neither use nor save a template, or null. */
@@ -81,7 +81,7 @@ export function findCacheObstacle(state: LabState | null, { desired, scope, wait
     return { reason: 'node_selection', message: 'a template needs all nodes of the manifest' };
   if (specs.some(({ checkouts }) => checkouts !== undefined))
     return { reason: 'shares', message: 'a template would have an outdated copy of a private checkout' };
-  if (wait === 'running') return { reason: 'no_wait', message: '--no-wait leaves the guests unfinished' };
+  if (!wait) return { reason: 'no_wait', message: '--no-wait leaves the guests unfinished' };
   if (desired.runtime.network === 'bridge')
     return { reason: 'bridge', message: "the guests of a bridge lab depend on the host's network" };
   return null;

@@ -461,3 +461,9 @@ function isIncludeOf(line: string, fragment: string): boolean {
 export function withoutComment(line: string): string {
   return line.trim().split(' ').slice(0, 2).join(' ');
 }
+
+export interface LabHost {
+  readonly name: string;
+  readonly address: string;
+  readonly aliases: readonly string[];
+}

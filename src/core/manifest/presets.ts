@@ -1,17 +1,11 @@
 // The starter manifests that `paddock init` writes.
+import type { PresetName } from '../../operations/apply/spec.ts';
 import { bytesPerUnit, formatSize } from '../spec/units.ts';
 import type { ToolStep } from './project-tools.ts';
 
-const presets = { web, single, meta: single, dual, trio, full } as const;
-
-export type PresetName = keyof typeof presets;
+const presets = { web, single, meta: single, dual, trio, full } satisfies Record<PresetName, unknown>;
 
 const { MiB, GiB } = bytesPerUnit;
-
-export const presetNames = Object.keys(presets) as readonly PresetName[];
-
-/** `dev` describes the caller's checkout, so `projectManifest` writes it. */
-export const initPresets: readonly string[] = ['dev', ...presetNames];
 
 /** The values that fill a preset. They are written without quotes, so the caller validates them first. */
 export interface PresetSettings {

@@ -1,18 +1,18 @@
 // Recovers an interrupted operation: classifies each unfinished step from evidence, and then records the verdicts.
 // Recovery changes only the state, never a VM or its files.
+import { historyOf } from '../../operations/specs.ts';
 import { type Instant, unreachable, type Uuid } from '../base/primitives.ts';
 import type { UnknownStatusReason } from '../errors/engine.ts';
 import type { ActionKind, MutatingCommand } from '../plan/actions.ts';
 import { type RecoveryRule, stepKinds } from '../plan/step-kinds.ts';
-import { possiblyRunningInstances, type OtherInstances } from '../plan/step-sequences.ts';
-import { type NodeRecord, type Operation, recordEvent, type LabState, type StepRecord } from '../state/model.ts';
-import { applyRemoval, updateInstance, promoteReplacement } from '../state/nodes.ts';
+import { type OtherInstances, possiblyRunningInstances } from '../plan/step-sequences.ts';
+import { type LabState, type NodeRecord, type Operation, recordEvent, type StepRecord } from '../state/model.ts';
+import { applyRemoval, promoteReplacement, updateInstance } from '../state/nodes.ts';
 import { closeOperation } from '../state/operations.ts';
 import type { ProcessIdentity } from '../state/process-identity.ts';
 import { findInstance } from '../state/queries.ts';
-import { type Resource, mapResources } from '../state/resources.ts';
-import { isActionTarget, stateAfterSuccess, stateAfterFailure } from '../state/steps.ts';
-import { traits } from '../traits.ts';
+import { mapResources, type Resource } from '../state/resources.ts';
+import { isActionTarget, stateAfterFailure, stateAfterSuccess } from '../state/steps.ts';
 import type { Evidence, FileEvidence, StepEvidence } from './evidence.ts';
 
 /**
@@ -214,7 +214,7 @@ function mayClose({ step, verdict, evidence }: ClassifiedStep, { by, interrupted
       // The guest may be shutting down right now. A start would see it running and wrongly succeed.
       const { recovery } = stepKinds[step.action.kind];
       const mayBeStopping = recovery === 'stops_vm' || recovery === 'starts_vm';
-      return !mayBeStopping || traits[by].history.stopsVms || by === interrupted;
+      return !mayBeStopping || historyOf(by).stopsVms || by === interrupted;
     }
     default:
       return true;

@@ -1,13 +1,14 @@
 // Reports past and interrupted operations, with the commands that repeat or finish them.
+import { commandLine, type CommandRequest } from '../../operations/command-line.ts';
+import { historyOf, readsManifest } from '../../operations/specs.ts';
 import { type Instant, unreachable } from '../base/primitives.ts';
-import { commandLine, readStoredOptions, type RequestOptions } from '../command-line.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import { type MutatingCommand, noNode } from '../plan/actions.ts';
 import { compareEnvelope } from '../plan/diff.ts';
 import { stepKinds } from '../plan/step-kinds.ts';
 import { blockingSteps, type ClassifiedStep } from '../recovery/verdicts.ts';
-import type { ArchivedOperation, NodeRecord, Operation, LabState, StepRecord } from '../state/model.ts';
-import { readsManifest, traits } from '../traits.ts';
+import type { ArchivedOperation, LabState, NodeRecord, Operation, StepRecord } from '../state/model.ts';
+import { readStoredOptions } from '../state/stored-arguments.ts';
 import { type Warning, warning } from '../warnings/catalog.ts';
 import type { OperationHistory, PastOperation, PastStep, RecoveredOperation, RecoveredStep } from './reports.ts';
 import { findRecreateRemainder, finishRecreateCommands, finishWithUp } from './unfinished-recreate.ts';
@@ -109,8 +110,8 @@ function commandAfterVerdict(context: RecoveryContext): readonly string[] | null
 /** Operations record neither mount paths nor the other side of a copy, so such commands point to a listing. */
 function retryCommand(context: RecoveryContext): readonly string[] {
   const { command } = context.operation;
-  if (traits[command].history.omits === 'disk') return ['disk', 'list'];
-  if (traits[command].history.omits === 'other side') return ['status'];
+  if (historyOf(command).omits === 'disk') return ['disk', 'list'];
+  if (historyOf(command).omits === 'other side') return ['status'];
   // `purge` takes no node arguments.
   return command === 'purge' || context.classified.step.action.node === noNode ? [command] : resumeCommand(context);
 }
@@ -137,7 +138,7 @@ interface RecoveryContext {
  */
 export function finishPowerChangeCommand(operation: Operation, steps: readonly StepRecord[]): readonly string[] {
   const nodes = [...new Set(steps.map(({ action }) => action.node))];
-  if (traits[operation.command].history.omits !== null) return ['stop', ...nodes];
+  if (historyOf(operation.command).omits !== null) return ['stop', ...nodes];
   const onlyStops = steps.every(({ action }) => stepKinds[action.kind].recovery === 'stops_vm');
   return operation.command === 'recreate' && onlyStops ? ['stop', ...nodes] : originalCommand(operation, nodes);
 }
@@ -202,7 +203,7 @@ function pastStep({ id, action, state, startedAt, endedAt, error }: StepRecord):
 /** Names the nodes explicitly, so that nodes added later are not affected. */
 function repeatCommand({ operation, inputs }: ArchivedOperation): readonly string[] | null {
   const { command, scope } = operation;
-  if (traits[command].history.omits !== null) return null;
+  if (historyOf(command).omits !== null) return null;
   if (command === 'purge') return scope.length === 0 ? null : [command];
   const manifestArgs = readsManifest(command) && inputs !== null ? ['-f', inputs] : [];
   if (operation.manifest?.image !== undefined) manifestArgs.push('--image', operation.manifest.image);
@@ -271,7 +272,7 @@ function originalCommand(operation: Operation, nodes: readonly string[]): readon
 }
 
 /** If no options were stored, `--force` is inferred from the steps. */
-function originalOptions({ asked, steps }: Operation): RequestOptions {
+function originalOptions({ asked, steps }: Operation): CommandRequest {
   if (asked !== undefined) return readStoredOptions(asked.options);
   return { force: steps.some(({ action }) => action.kind === 'stop_vm' && action.force) };
 }

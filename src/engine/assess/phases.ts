@@ -1,24 +1,24 @@
 // Turns the needs of the nodes into steps, and orders them in phases.
 import type { NodeName, Uuid } from '../../core/base/primitives.ts';
 import { mayComeFromTemplate } from '../../core/copy/cache-scope.ts';
-import type { Authorized, Action, ActionKind, ActionOf } from '../../core/plan/actions.ts';
+import type { Action, ActionKind, ActionOf, Authorized } from '../../core/plan/actions.ts';
 import { type StepKind, stepKinds } from '../../core/plan/step-kinds.ts';
 import {
-  stepActions,
-  reformatActions,
-  recreateRollbackActions,
   creationRollbackActions,
   labCleanupActions,
+  recreateRollbackActions,
+  reformatActions,
+  stepActions,
 } from '../../core/plan/steps.ts';
 import { needsReboot } from '../../core/recovery/evidence.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { createSteps } from '../../core/state/operations.ts';
 import { findInstance } from '../../core/state/queries.ts';
-import type { NodeStep, NodeRun } from '../runtime/effects.ts';
+import type { NodeRun, NodeStep } from '../runtime/effects.ts';
 import type { OperationPlan } from '../runtime/operation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 import { announceFailures } from '../runtime/report.ts';
-import { type Task, tasksOf, type Phase, hasNoneStopped, stepsOf } from '../runtime/scheduler.ts';
+import { hasNoneStopped, type Phase, stepsOf, type Task, tasksOf } from '../runtime/scheduler.ts';
 import { allocateAddedDisks } from './added-disks.ts';
 import type { Assessment } from './host.ts';
 import { editedDestinations, type NodeNeed, recordWithPendingResize } from './needs.ts';
@@ -28,7 +28,7 @@ import { peerKeyTasks } from './peer-keys.ts';
 
 export interface PhaseOptions {
   /** With `running`, the steps that log in to a guest are left out. */
-  readonly wait?: 'ready' | 'running';
+  readonly wait?: boolean;
   /** Rolls back a new node that fails before its VM has run. A failed recreate is always rolled back. */
   readonly rollback?: boolean;
   /** Reformats the data disks that guest setup proves corrupt. The user must have confirmed that. */
@@ -78,8 +78,8 @@ export function planPhases(
   const tasks = (phase: 'early' | 'takeAddress' | 'together'): readonly Task[] =>
     tasksOf(nodes.flatMap((node) => node[phase]));
   const takeAddress = tasks('takeAddress');
-  const peerKeys = options.wait === 'running' ? [] : peerKeyTasks(ports, assessment, instances);
-  const addresses = options.wait === 'running' ? [] : peerAddressTasks(ports, assessment, peerKeys);
+  const peerKeys = options.wait === false ? [] : peerKeyTasks(ports, assessment, instances);
+  const addresses = options.wait === false ? [] : peerAddressTasks(ports, assessment, peerKeys);
   const sendsKeysEarly = nodes.every((each) => isCopy(each) && peerKeys.every(({ node }) => node !== each.node.name));
   const cleanup = labCleanupPhases(ports, assessment);
   return {
@@ -124,7 +124,7 @@ function nodeActions(
 /** `--no-wait` drops guest setup and all later steps, so a superseded instance stays until the guest is ready. */
 function withoutLogins(actions: readonly Authorized<Action>[], { wait }: PhaseOptions): readonly Authorized<Action>[] {
   const setupIndex = actions.findIndex((action) => action.kind === 'set_up_guest');
-  return wait !== 'running' || setupIndex === -1 ? actions : actions.slice(0, setupIndex);
+  return wait !== false || setupIndex === -1 ? actions : actions.slice(0, setupIndex);
 }
 
 function divideSteps(

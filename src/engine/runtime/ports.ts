@@ -7,18 +7,19 @@ import type { Provisioning } from '../../core/provision/model.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { NodeDisks } from '../../core/state/disks.ts';
 import type { LabState } from '../../core/state/model.ts';
+import type { LabRequest, OptionsOf } from '../../operations/specs.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { Checkouts } from '../../ports/checkouts.ts';
 import type { FrozenFiles } from '../../ports/frozen.ts';
 import type { Guest } from '../../ports/guest.ts';
-import type { RootConsole } from '../../ports/root-shell.ts';
 import type { Approver, Clock, EventSink, HostResources, Identifiers, LogFiles, Processes } from '../../ports/host.ts';
-import type { HostNetwork, HostRouting, LabService, LabSwitch } from '../../ports/network.ts';
 import type { ImageStore } from '../../ports/images.ts';
 import type { OtherLabs } from '../../ports/labs.ts';
+import type { HostNetwork, HostRouting, LabService, LabSwitch } from '../../ports/network.ts';
 import type { StepHost } from '../../ports/provision.ts';
+import type { RootConsole } from '../../ports/root-shell.ts';
 import type { ShareServers, ShareWatchers } from '../../ports/shares.ts';
-import type { LabDirectory, Layout, NodeFiles, StateStore, LockQueue } from '../../ports/state.ts';
+import type { LabDirectory, Layout, LockQueue, NodeFiles, StateStore } from '../../ports/state.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import type { StateSession } from './state-session.ts';
 
@@ -71,8 +72,17 @@ export interface BetweenSteps {
   readonly pause: (step: string, state: LabState) => Promise<void>;
 }
 
+/** Each belongs to only some of the commands that apply a plan. */
+type OwnPlannedOptions = Pick<
+  OptionsOf<'up'> & OptionsOf<'resize'> & OptionsOf<'reload'>,
+  'provision' | 'cache' | 'resetCorruptDisks' | 'restart' | 'shares'
+>;
+
 /** A request for a command that applies a plan. The manifest is already parsed and resolved. */
-export interface PlannedRequest extends RunOptions {
+export interface PlannedRequest
+  extends RunOptions,
+    Pick<OptionsOf<'up'>, 'expectPlan' | 'wait' | 'rollback' | 'yes'>,
+    Partial<OwnPlannedOptions> {
   readonly command: PlannedCommand;
   /** Null falls back to the applied specs. */
   readonly desired: ResolvedLab | null;
@@ -82,54 +92,27 @@ export interface PlannedRequest extends RunOptions {
   /** The contents of the manifest's user-data files, by SHA-256. */
   readonly userData: ReadonlyMap<string, Uint8Array>;
   readonly scope: readonly string[] | null;
-  readonly expectPlan: string | null;
   /** The resolved manifest to save with the operation, with Paddock's variables only. Null without a manifest. */
   readonly savedManifest: string | null;
-  /** With `running`, the command returns once the VMs run and does not wait for the guests. */
-  readonly wait: 'ready' | 'running';
-  /** `resize` only: restart running VMs even if the change could be applied live. */
-  readonly restart?: boolean;
-  /** `reload` only: also apply changed shares. */
-  readonly shares?: boolean;
-  /** `up` only: reformat the data disks that prove to be corrupt, after confirmation. */
-  readonly resetCorruptDisks?: boolean;
   /** `recreate` only. */
   readonly deletePersistent?: PersistentDeletion;
-  /** The option as given, for the commands that the output suggests. */
-  readonly cache?: boolean | undefined;
-  /** Whether to roll back a new node that fails before its VM has run. A failed recreate is always rolled back. */
-  readonly rollback: boolean;
   /** The manifest's steps. Absent without a manifest. */
   readonly provisioning?: Provisioning | undefined;
-  /** With `false`, runs no steps. Guest settings are still applied. */
-  readonly provision?: boolean;
   /** Called with the report of the operation, before the steps. */
   readonly betweenSteps?: ((report: OperationReport) => Promise<BetweenSteps | undefined>) | undefined;
   /** `recreate` only: the work in private checkouts protects no node. */
   readonly discardsWork?: boolean | undefined;
-  /** Skips the confirmation prompt, if the command has one. */
-  readonly yes: boolean;
 }
 
 /** A request for a command that applies no manifest: `start`, `stop`, `restart`, `destroy` or `purge`. */
-export interface StateRequest extends RunOptions {
-  readonly scope: readonly string[] | null;
-  readonly force: boolean;
-  readonly yes: boolean;
-  readonly deletePersistent: boolean;
-  readonly expectPlan: string | null;
+export interface StateRequest
+  extends RunOptions,
+    Pick<LabRequest<'destroy'>, 'scope' | 'force' | 'yes' | 'deletePersistent' | 'expectPlan'>,
+    Partial<Pick<OptionsOf<'destroy'> & OptionsOf<'resume'>, 'ignoreManifest' | 'wait' | 'keepClock' | 'setClock'>> {
   /** `destroy` only: the nodes of the manifest. A disk that they mark as persistent is kept, even before `up` records that. */
   readonly manifestNodes?: readonly NodeDisks[];
   /** The nodes that the manifest protects, even before `up` records that. */
   readonly protectedNodes?: readonly string[];
   /** The work in private checkouts protects no node, because the lab is temporary or was never used. */
   readonly discardsWork?: boolean | undefined;
-  /** The manifest was not read. A suggested command must repeat the option. */
-  readonly ignoreManifest?: boolean;
-  /** `resume` only. With `running`, the command does not log in to the guests. */
-  readonly wait?: 'ready' | 'running';
-  /** `resume` only: leaves the clocks of the resumed guests alone from now on. */
-  readonly keepClock?: boolean;
-  /** `resume` only: ends `keepClock`, also for running guests. */
-  readonly setClock?: boolean;
 }

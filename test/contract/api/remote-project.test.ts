@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
-import { serveProject } from '../../../src/api/remote/project.ts';
+import { serveProject } from '../../../src/operations/remote/project.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
 import { createScriptFiles } from '../../../src/host/files/scripts.ts';
 import { createStepHost } from '../../../src/host/provision/step-host.ts';

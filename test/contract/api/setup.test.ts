@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { setUp } from '../../../src/api/operations/host.ts';
+import { work } from '../../../src/operations/host/work.ts';
 import { describeFailure } from '../../../src/core/errors/catalog.ts';
 import { failure, ok } from '../../../src/core/errors/result.ts';
 import { loadManifest } from '../../../src/api/manifest.ts';
@@ -19,7 +19,7 @@ async function setUpIn(files, { file = null, isServer = false } = {}) {
   const packages = modelPackages(['ruby', 'ansible-playbook', 'mmdebstrap', 'qemu-system-aarch64']);
   const ports = { ...lab().ports, manifests, packages, client };
   const context = { cwd: fileTree(files), ports: async () => ok(ports), signal: new AbortController().signal };
-  valueOf(await setUp({ file, arch: null, all: false, dryRun: false, yes: true }, context));
+  valueOf(await work.setup({ file, yes: true }, context));
   const warnings = ports.seen.flatMap((event) => (event.kind === 'warning' ? event.warning.reason : []));
   return { installed: packages.installed, warnings };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { operations } from '../../../src/api/operations.ts';
+import { operations } from '../../../src/operations/call.ts';
 import { cliAfter, contextOf } from '../cli/model-cli.ts';
 import { twoNodes } from '../engine/lab.ts';
 
@@ -29,7 +29,7 @@ const lifeCycle = [
   ['disk list', {}],
   ['history', {}],
   ['recover', { dryRun: true, accept: false }],
-  ['destroy preview', { command: 'destroy' }],
+  ['destroy preview', {}],
   ['destroy', { yes: true }],
   ['purge', { yes: true }],
 ];

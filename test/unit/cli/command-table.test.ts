@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { operations } from '../../../src/api/operations.ts';
+import { operations } from '../../../src/operations/call.ts';
 import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { mutatingCommandSchema } from '../../../src/core/plan/actions.ts';
-import { readsManifest, traits } from '../../../src/core/traits.ts';
+import { readsManifest, specs } from '../../../src/operations/specs.ts';
 
 describe('command table', () => {
   it.each(commands.flatMap((command) => command.examples.map((example) => ({ name: command.name, example }))))(
@@ -19,18 +19,18 @@ describe('command table', () => {
     const changing = 'up resize recreate reload start stop restart destroy purge'.split(' ');
     const there = commands.filter((command) => changing.includes(command.name));
     expect(there.length).toBeGreaterThan(4);
-    expect(there.filter((command) => traits[command.name].changes !== 'nodes').map((command) => command.name)).toEqual(
+    expect(there.filter((command) => specs[command.name].changes !== 'nodes').map((command) => command.name)).toEqual(
       [],
     );
   });
 
   it('agrees with the traits about names, -f and the history', () => {
-    const names = Object.keys(traits);
+    const names = Object.keys(specs);
     expect(new Set(names)).toEqual(new Set([...commands.map(({ name }) => name), ...Object.keys(operations)]));
     // `init` writes its file.
     for (const { name, options } of commands.filter((command) => command.name !== 'init'))
       expect(readsManifest(name), name).toBe(options.some(({ flags }) => flags.includes('--file')));
-    expect(new Set(names.filter((name) => traits[name].history !== null))).toEqual(
+    expect(new Set(names.filter((name) => specs[name].history !== undefined))).toEqual(
       new Set(mutatingCommandSchema.options),
     );
   });

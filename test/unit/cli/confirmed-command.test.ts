@@ -1,11 +1,10 @@
 // Without a terminal, a command that asks for confirmation suggests the same request with `--yes`.
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import * as hostNetwork from '../../../src/api/host-network.ts';
-import * as calls from '../../../src/api/finish-call.ts';
-import * as contexts from '../../../src/api/open-context.ts';
-import * as owners from '../../../src/api/selection/lab-owner.ts';
+import * as hostNetwork from '../../../src/operations/network/host-network.ts';
+import * as calls from '../../../src/operations/finish-call.ts';
+import * as contexts from '../../../src/operations/open-context.ts';
+import * as owners from '../../../src/operations/network/lab-owner.ts';
 import { commands } from '../../../src/cli/command-table.ts';
-import { yesOption } from '../../../src/cli/options.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { ok } from '../../../src/core/errors/result.ts';
 import { evaluateEvidence } from '../../../src/core/recovery/evidence.ts';
@@ -83,7 +82,7 @@ const values = {
 
 /** These ask only about access to the host, so sequence/host-access checks their suggestions. */
 const applying = ['provision', 'reload', 'resize'];
-const asking = commands.filter(({ name, options }) => options.includes(yesOption) && !applying.includes(name));
+const asking = commands.filter(({ name, fields }) => 'yes' in fields && !applying.includes(name));
 
 afterEach(() => vi.restoreAllMocks());
 

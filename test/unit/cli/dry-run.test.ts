@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
-import { traits } from '../../../src/core/traits.ts';
+import { specs } from '../../../src/operations/specs.ts';
 import { twoNodes } from '../engine/lab.ts';
 import { cliAfter } from './model-cli.ts';
 import { runSuccessfully } from './retained-disk.ts';
@@ -39,7 +39,7 @@ async function runDry(cli, line) {
 }
 
 test('every command that discards data has --dry-run and a case', () => {
-  const discarding = commands.filter(({ name }) => traits[name].discards);
+  const discarding = commands.filter(({ name }) => specs[name].discards);
   expect(new Set(cases.map(({ name }) => name))).toEqual(new Set(discarding.map(({ name }) => name)));
   const others = commands.filter(({ name }) => ['image rm', 'image prune', 'stop'].includes(name));
   for (const { name, options } of [...discarding, ...others])

@@ -1,7 +1,8 @@
+import type { SshConfigPorts } from '../../../src/api/guest-access.ts';
+import { runCommand } from '../../../src/cli/run-command.ts';
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { runCommand } from '../../../src/cli/command.ts';
 import { suggestionOptionsAfter } from '../../../src/cli/run.ts';
 import type { LabPorts } from '../../../src/api/environment.ts';
 import type { Command, Invocation } from '../../../src/cli/command.ts';
@@ -10,7 +11,6 @@ import { present } from '../../../src/cli/output.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { fail, ok } from '../../../src/core/errors/result.ts';
 import type { LabState } from '../../../src/core/state/model.ts';
-import type { SshConfigPorts } from '../../../src/engine/commands/guests/access.ts';
 import type { ManifestFiles } from '../../../src/ports/host.ts';
 import { lab, type Lab } from '../engine/lab.ts';
 import { createCrashTrigger } from '../../crash/crash-trigger.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { failure, ok } from '../../../src/core/errors/result.ts';
-import { saveSnapshot } from '../../../src/engine/commands/snapshots/save.ts';
+import { saveSnapshot } from '../../../src/operations/snapshot/save.ts';
 import { twoNodes, valueOf } from '../engine/lab.ts';
 import { contents, runningLab, savedData, savedLab, succeed, vmStates, write } from './snapshot-lab.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { compareRecords } from '../../../src/core/changes/compare.ts';
 import { Survey } from '../../../src/core/changes/survey.ts';
-import { changesText } from '../../../src/ui/changes.ts';
+import { changesText } from '../../../src/operations/inspect/changes-view.ts';
 import { md5, surveyOutput } from '../../fakes/model-survey.ts';
 import { changeLines } from '../../lab/guest/changes.ts';
 

@@ -4,8 +4,8 @@ import { parseManifest } from '../../../src/core/manifest/inventory.ts';
 import { resolveManifest } from '../../../src/core/manifest/resolve.ts';
 import type { OperationReport } from '../../../src/core/report/reports.ts';
 import type { PlannedRequest, StateRequest } from '../../../src/engine/runtime/ports.ts';
-import { converge } from '../../../src/engine/commands/nodes/apply.ts';
-import { stop } from '../../../src/engine/commands/nodes/lifecycle.ts';
+import { converge } from '../../../src/operations/apply/converge.ts';
+import { stop } from '../../../src/operations/nodes/lifecycle.ts';
 import { createMemoryStore, type MemoryStore } from '../../fakes/memory-store.ts';
 import { modelHost, type ModelHost } from '../../fakes/model-host.ts';
 import { modelPorts, type ModelPorts } from '../../fakes/model-ports.ts';
@@ -63,7 +63,7 @@ export function upRequest(text: string | null, changes: Partial<PlannedRequest> 
     scope: null,
     expectPlan: null,
     savedManifest: text,
-    wait: 'ready',
+    wait: true,
     rollback: false,
     yes: true,
     signal: new AbortController().signal,
@@ -78,6 +78,7 @@ export function stateRequest(changes: Partial<StateRequest> = {}): StateRequest 
     yes: true,
     deletePersistent: false,
     expectPlan: null,
+    wait: true,
     signal: new AbortController().signal,
     ...changes,
   };

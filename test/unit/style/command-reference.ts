@@ -10,7 +10,7 @@ export function commandReference(): string {
   const link = ({ name }: Command) => `[${name}](#paddock-${name.replaceAll(' ', '-')})`;
   const blocks = [
     '# Commands',
-    '<!-- Generated from src/cli/command-table.ts by `npm run generate`. Do not edit. -->',
+    '<!-- Generated from the specs in src/operations/ by `npm run generate`. Do not edit. -->',
     table(
       ['Task', 'Commands'],
       groups.map((group) => [group, members(group).map(link).join(', ')]),

@@ -1,6 +1,8 @@
-// Renders the library's types of a manifest and of the reason codes.
+// Renders the library's types of a manifest, of the options of operations and of the reason codes.
+import { readFileSync } from 'node:fs';
 import { failureTexts } from '../../../src/core/errors/reasons.ts';
 import { publishedSchemas } from '../../../src/core/report/schemas.ts';
+import { optionFields } from '../../../src/library/arguments.ts';
 
 export function libraryTypes(): string {
   const root = publishedSchemas['manifest.schema.json']();
@@ -45,9 +47,36 @@ export function libraryTypes(): string {
 
   const reasons = Object.keys(failureTexts).toSorted();
   return [
-    '// Made by `npm run generate` from the manifest schema and the error catalog.',
+    '// Made by `npm run generate` from the manifest schema, the specs of the operations and the error catalog.',
     ...[...names].map(([schema, name]) => `export interface ${name} ${single(schema)}`),
     'type OneOrMany<T> = T | readonly T[];',
+    ...operationOptions(),
     `/** Later versions may add codes. */\nexport type ReasonCode =${reasons.map((code) => `\n  | '${code}'`).join('')};\n`,
   ].join('\n\n');
+}
+
+/** Covers the operations that the public interface names. An option that is the same in most of them is written once. */
+function operationOptions() {
+  const source = readFileSync(new URL('../../../src/library/public-api.ts', import.meta.url), 'utf8');
+  const names = [...new Set([...source.matchAll(/\bOptions<'([^']+)'>/gu)].map((match) => match[1]))].toSorted();
+  const member = ([key, { doc, description, library }]) => [
+    `/** ${doc ?? `${description.replaceAll(/--([\w-]+)/gu, (_, flag) => `\`${flag}\``)}.`} */`,
+    `readonly ${key}?: ${library.type} | undefined;`,
+  ];
+  const all = names.flatMap((name) => optionFields(name));
+  const repeated = all.filter(([, field], index) => all.findIndex(([, other]) => other === field) !== index);
+  const shared = new Map(repeated);
+  const indent = (lines) => lines.map((line) => `  ${line}`);
+  const rows = names.flatMap((name) => {
+    const common = optionFields(name).filter(([option, field]) => shared.get(option) === field);
+    const own = optionFields(name).filter(([option, field]) => shared.get(option) !== field);
+    const key = /\W/u.test(name) ? `'${name}'` : name;
+    const picked = `${key}: Pick<SharedOptions, ${common.map(([option]) => `'${option}'`).join(' | ') || 'never'}>`;
+    if (own.length === 0) return [`${picked};`];
+    return [common.length === 0 ? `${key}: {` : `${picked} & {`, ...indent(own.flatMap(member)), '};'];
+  });
+  return [
+    ['interface SharedOptions {', ...indent([...shared].flatMap(member)), '}'].join('\n'),
+    ['export interface OperationOptions {', ...indent(rows), '}'].join('\n'),
+  ];
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../src/core/errors/catalog.ts';
-import { bootOutcome } from '../../../src/ui/boot-check.ts';
+import { bootOutcome } from '../../../src/operations/host/doctor-view.ts';
 
 function outcomeOf(statuses) {
   return bootOutcome(

@@ -1,5 +1,5 @@
+import { diskListText } from '../../../src/operations/disk/view.ts';
 import { expect, test } from 'vitest';
-import { diskListText } from '../../../src/ui/listings.ts';
 
 test('disk list labels the disk of a destroyed node as retained', () => {
   const disk = {

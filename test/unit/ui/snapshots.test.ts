@@ -1,5 +1,5 @@
+import { snapshotListText } from '../../../src/operations/snapshot/view.ts';
 import { expect, test } from 'vitest';
-import { snapshotListText } from '../../../src/ui/listings.ts';
 
 test('snapshot list shows the time, size and nodes, and explains unusable snapshots', () => {
   const nodes = [

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { stepTimeline } from '../../../src/ui/history.ts';
+import { stepTimeline } from '../../../src/operations/inspect/history-view.ts';
 
 function at(second) {
   return `2026-01-01T00:00:${String(second).padStart(2, '0')}.000Z`;

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { failure } from '../../../src/core/errors/result.ts';
-import { traits } from '../../../src/core/traits.ts';
+import { specs } from '../../../src/operations/specs.ts';
 import { warning } from '../../../src/core/warnings/catalog.ts';
 import { failureJson } from '../../../src/ui/errors.ts';
 import { toDisplayEvent, warningsJson } from '../../../src/ui/warnings.ts';
@@ -69,7 +69,7 @@ test('no warning spells out a command without the formatter', () => {
 
 test('no error message spells out a command on the lab without the formatter', () => {
   const directory = new URL('../../../src/core/errors/', import.meta.url);
-  const names = Object.keys(traits).filter((name) => ['lab', 'nodes'].includes(traits[name].changes));
+  const names = Object.keys(specs).filter((name) => ['lab', 'nodes'].includes(specs[name].changes));
   const spelledOut = new RegExp(`\\b(?:[Rr]un|[Uu]se|confirm with) (?:paddock )?(?:${names.join('|')})\\b.*`, 'gu');
   // Explanations and rules belong to no lab.
   const general = /^ {4}(?:explanation|details):.*(?:\n {6}.*)*/gmu;

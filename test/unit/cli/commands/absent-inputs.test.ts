@@ -1,11 +1,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readNodeLog } from '../../../../src/api/operations/inspect.ts';
+import { work } from '../../../../src/operations/inspect/work.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { labPaths } from '../../../../src/core/state/paths.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
 import { createLogFiles } from '../../../../src/host/state/logs.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { lab, oneNode, upRequest } from '../../engine/lab.ts';
@@ -17,7 +17,7 @@ test('logs tells a log that was never written from an empty one', async () => {
   const home = temporaryDirectory('logs-');
   const layout = { ...cli.ports.layout, absolute: (path) => join(home, path) };
   const context = { ...contextOf(cli), ports: async () => ok({ ...cli.ports, layout, logs: createLogFiles() }) };
-  const read = () => readNodeLog({ node: 'meta', source: 'provision', lines: 10 }, context);
+  const read = () => work['node log']({ node: 'meta', source: 'provision', lines: 10 }, context);
   expect(await read()).toMatchObject({ failures: [{ reason: 'log_absent', node: 'meta', source: 'provision' }] });
   const log = layout.absolute(labPaths.provisionLog(cli.state().nodes.meta.folder));
   mkdirSync(dirname(log), { recursive: true });

@@ -1,7 +1,8 @@
+import { presetNames } from '../../../../src/operations/apply/spec.ts';
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { settingsFor, presetNames } from '../../../../src/core/manifest/presets.ts';
+import { settingsFor } from '../../../../src/core/manifest/presets.ts';
 import { resolved } from '../../core/manifest/resolve-text.ts';
 import { createTestDirectory, runInProcess } from '../run-in-process.ts';
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { reassignHostPorts } from '../../../../src/engine/assess/host-ports.ts';
-import { adopt } from '../../../../src/engine/commands/state/adopt.ts';
+import { adopt } from '../../../../src/operations/inspect/adopt.ts';
 import { valueOf } from '../../engine/lab.ts';
 import { withDocuments } from '../../engine/with-documents.ts';
 import { modelCli } from '../model-cli.ts';

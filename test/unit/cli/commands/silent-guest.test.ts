@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { copy, runSession } from '../../../../src/api/operations/access.ts';
+import { copy, runSession } from '../../../../src/operations/access/sessions.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { contextOf } from '../model-cli.ts';
 import { runningLab } from '../snapshot-lab.ts';

@@ -3,7 +3,7 @@ import { isDescribedBy, templateId, templateKey } from '../../../../src/core/cop
 import { chooseTemplate, findCacheObstacle } from '../../../../src/core/copy/templates.ts';
 import { desiredFromManifest } from '../../../../src/core/plan/desired.ts';
 import { emptyState } from '../../../../src/core/state/model.ts';
-import { allowedProvisionSteps } from '../../../../src/engine/commands/guests/provision.ts';
+import { allowedProvisionSteps } from '../../../../src/operations/apply/provision.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
 import { resolved } from '../../engine/lab.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
@@ -16,7 +16,7 @@ function keyOf(text, { imageDigest = 'sha256:1', firmware = 'bios', env = {}, di
   const provisioning = provisioningOf(text, env);
   const source = {
     ...{ envelope, runtime, groups: provisioning.groups },
-    steps: allowedProvisionSteps({ command: 'up', provisioning }),
+    steps: allowedProvisionSteps({ command: 'up', wait: true, provisioning }),
     nodes: nodes.map(({ spec }) => ({ spec, imageDigest, firmware })),
     host: { 'the QEMU version': '7.2' },
     secrets: new Map(),
@@ -247,10 +247,10 @@ test.each([
   ['lab_has_nodes', { ...empty, nodes: { meta: { name: 'meta', phase: 'creating' } } }, {}],
   ['retained_disk', { ...empty, retained: [{ node: 'other', path: '/data' }] }, {}],
   ['node_selection', null, { scope: ['meta'] }],
-  ['no_wait', null, { wait: 'running' }],
+  ['no_wait', null, { wait: false }],
   [undefined, null, { desired: resolved(withSteps([], { vars: 'vm_shares: [{ host: /srv, guest: /srv }]' })) }],
   ['bridge', null, { desired: resolved(withSteps([], { vars: 'vm_network: bridge' })) }],
 ])('the obstacle to caching is %s', (reason, state, changes) => {
-  const request = { desired: resolved(manifest), scope: null, wait: 'ready', ...changes };
+  const request = { desired: resolved(manifest), scope: null, wait: true, ...changes };
   expect(findCacheObstacle(state, request)?.reason).toBe(reason);
 });

@@ -1,7 +1,8 @@
+import { presetNames } from '../../../../src/operations/apply/spec.ts';
 import { readFileSync, readdirSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { presetManifest, presetNames } from '../../../../src/core/manifest/presets.ts';
+import { presetManifest } from '../../../../src/core/manifest/presets.ts';
 import { manifestJsonSchema, manifestSchema } from '../../../../src/core/manifest/json-schema.ts';
 import { variableNames } from '../../../../src/core/manifest/variables.ts';
 import { publishedSchemas } from '../../../../src/core/report/schemas.ts';

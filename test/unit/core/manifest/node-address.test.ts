@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ansibleHosts } from '../../../../src/api/operations/connections.ts';
+import { ansibleHosts } from '../../../../src/operations/access/connections.ts';
 import { connectionInventory } from '../../../../src/core/ansible/connections.ts';
 import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';

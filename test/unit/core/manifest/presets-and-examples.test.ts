@@ -1,8 +1,9 @@
+import { presetNames } from '../../../../src/operations/apply/spec.ts';
 import { createHash } from 'node:crypto';
 import { readFileSync, readdirSync } from 'node:fs';
 import { normalize } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { presetManifest, presetNames } from '../../../../src/core/manifest/presets.ts';
+import { presetManifest } from '../../../../src/core/manifest/presets.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { hashSpec } from '../../../../src/core/spec/spec.ts';
 import { resolved } from './resolve-text.ts';

@@ -1,14 +1,14 @@
 import { describe, expect, test, vi } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { adopt } from '../../../../src/engine/commands/state/adopt.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
-import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { recover } from '../../../../src/engine/commands/state/recover.ts';
+import { adopt } from '../../../../src/operations/inspect/adopt.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { restoreDisk } from '../../../../src/operations/disk/disk.ts';
+import { destroy, purge } from '../../../../src/operations/nodes/destroy.ts';
+import { recover } from '../../../../src/operations/inspect/recover.ts';
 import { readBestEffortState } from '../../../../src/engine/inspect/state.ts';
-import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/state/status.ts';
-import { injectFault } from '../../../../src/engine/commands/nodes/faults.ts';
+import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { status } from '../../../../src/operations/inspect/status.ts';
+import { injectFault } from '../../../../src/operations/fault/faults.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import {
@@ -181,7 +181,7 @@ test('state from another lab with the same node names is rejected and can be rep
     await start(fixture.ports, stateRequest()),
     await destroy(fixture.ports, stateRequest()),
     await purge(fixture.ports, stateRequest()),
-    await recover(fixture.ports, { dryRun: false, accept: null, yes: false, signal }),
+    await recover(fixture.ports, { dryRun: false, accept: false, scope: null, yes: false, signal }),
     await restoreDisk(fixture.ports, { node: 'meta', path: '/data', snapshot: 'x', yes: true, signal }),
   ];
   expect(refused).toMatchObject(

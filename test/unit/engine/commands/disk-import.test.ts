@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
-import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { importDisk } from '../../../../src/engine/commands/disks/import.ts';
-import { exportDisk } from '../../../../src/engine/commands/disks/read.ts';
-import { restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
-import { start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
+import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { importDisk } from '../../../../src/operations/disk/import.ts';
+import { exportDisk } from '../../../../src/operations/disk/read.ts';
+import { restoreDisk } from '../../../../src/operations/disk/disk.ts';
+import { start, stop, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { oneNode, reasonsOf, startedLab, stateRequest, valueOf } from '../lab.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { doctor } from '../../../../src/engine/commands/doctor.ts';
-import { doctorJson, doctorText } from '../../../../src/ui/listings.ts';
+import { doctor } from '../../../../src/operations/host/doctor.ts';
+import { doctorJson, doctorText } from '../../../../src/operations/host/doctor-view.ts';
 import { modelPackages } from '../../../fakes/model-packages.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
 import { lab, startedLab, twoNodes } from '../lab.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { recordEvent } from '../../../../src/core/state/model.ts';
-import { followEvents } from '../../../../src/engine/commands/state/history.ts';
+import { followEvents } from '../../../../src/engine/inspect/history.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
 import { lab } from '../lab.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { history, operationDetails } from '../../../../src/engine/commands/state/history.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { historyText, operationHistoryText } from '../../../../src/ui/history.ts';
+import { history, operationDetails } from '../../../../src/engine/inspect/history.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { historyText, operationHistoryText } from '../../../../src/operations/inspect/history-view.ts';
 import { bringUp, lab, oneNode, reasonsOf, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { savedLab, succeed } from '../../cli/snapshot-lab.ts';
 import { onTerminal } from '../../ui/terminal.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import { setUpHost } from '../../../../src/engine/commands/host-setup.ts';
+import { setUpHost } from '../../../../src/operations/host/setup.ts';
 import { modelPackages } from '../../../fakes/model-packages.ts';
 import { lab, reasonsOf, valueOf } from '../lab.ts';
 

@@ -1,10 +1,10 @@
 // Commands that need the lab's switch, or a Linux host, refuse other labs and hosts before they change anything.
 import { expect, test } from 'vitest';
-import { planBridgeUninstall, planConnect, planDisconnect } from '../../../../src/api/host-network.ts';
+import { planBridgeUninstall, planConnect, planDisconnect } from '../../../../src/operations/network/host-network.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { cloneLab } from '../../../../src/engine/commands/copies/clone.ts';
-import { capture } from '../../../../src/engine/commands/network/capture.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { cloneLab } from '../../../../src/operations/copies/clone.ts';
+import { capture } from '../../../../src/operations/network/capture.ts';
 import { createHostNetwork } from '../../../../src/host/network/devices.ts';
 import { otherLab } from '../copy.ts';
 import { lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest } from '../lab.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { allResources } from '../../../../src/core/state/resources.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
 import { lastState, startedLab, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 
@@ -123,7 +123,7 @@ describe('a recreate whose new guest is not ready', () => {
 
   test('keeps the superseded instance through a resize, which does not report it as removed', async () => {
     const fixture = await runningLab();
-    await recreate(fixture, after, { wait: 'running' });
+    await recreate(fixture, after, { wait: false });
     const larger = after.replace('vm_mem: 256MiB', 'vm_mem: 512MiB');
     const report = valueOf(await converge(fixture.ports, upRequest(larger, { command: 'resize', scope: ['node-1'] })));
     expect(report).toMatchObject({ status: 'complete', nodes: [{ repairs: [] }] });
@@ -132,7 +132,7 @@ describe('a recreate whose new guest is not ready', () => {
 
   test('keeps the old root disk with --no-wait, and the next recreate creates another instance', async () => {
     const fixture = await runningLab();
-    expect(valueOf(await recreate(fixture, after, { wait: 'running' })).nodes).toMatchObject([{ ready: false }]);
+    expect(valueOf(await recreate(fixture, after, { wait: false })).nodes).toMatchObject([{ ready: false }]);
     expect(lastState(fixture).replacements['node-1']?.superseded.map(({ uuid }) => uuid)).toEqual([fixture.old.uuid]);
     const { uuid } = nodeOf(fixture);
     const report = valueOf(await recreate(fixture, after));

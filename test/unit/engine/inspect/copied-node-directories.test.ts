@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { adopt } from '../../../../src/engine/commands/state/adopt.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
+import { adopt } from '../../../../src/operations/inspect/adopt.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { destroy } from '../../../../src/operations/nodes/destroy.ts';
 import { readBestEffortState } from '../../../../src/engine/inspect/state.ts';
-import { runLifecycleCommand } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/state/status.ts';
+import { runLifecycleCommand } from '../../../../src/operations/nodes/lifecycle.ts';
+import { status } from '../../../../src/operations/inspect/status.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { modelCli } from '../../cli/model-cli.ts';

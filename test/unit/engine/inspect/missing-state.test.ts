@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
 import { readBestEffortState } from '../../../../src/engine/inspect/state.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
@@ -7,7 +7,7 @@ import { startedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 test('without state, finds every running node and prefers the running instance of each', async () => {
   const fixture = await startedLab(twoNodes);
-  const recreate = upRequest(twoNodes, { command: 'recreate', scope: ['meta'], wait: 'running' });
+  const recreate = upRequest(twoNodes, { command: 'recreate', scope: ['meta'], wait: false });
   expect(valueOf(await converge(fixture.ports, recreate)).status).toBe('complete');
   const nodes = fixture.store.history.at(-1)?.nodes ?? {};
   const ports = modelPorts(fixture.host, { store: createMemoryStore(), firstIdentifier: 500, pid: 3 });

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { findGuest, findGuests } from '../../../../src/engine/commands/guests/access.ts';
-import { restart, start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/state/status.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { findGuest, findGuests } from '../../../../src/operations/access/guests.ts';
+import { restart, start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { status } from '../../../../src/operations/inspect/status.ts';
 import { oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const detail = 'a VM with its UUID runs from another lab directory, /home/u/original (pid 7)';

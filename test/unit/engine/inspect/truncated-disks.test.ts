@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { exportDisk } from '../../../../src/engine/commands/disks/read.ts';
-import { restart, start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/state/status.ts';
+import { deleteDiskSnapshot, restoreDisk } from '../../../../src/operations/disk/disk.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { exportDisk } from '../../../../src/operations/disk/read.ts';
+import { restart, start } from '../../../../src/operations/nodes/lifecycle.ts';
+import { status } from '../../../../src/operations/inspect/status.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
 import { oneNode, reasonsOf, startedLab, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 

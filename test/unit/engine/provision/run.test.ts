@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { withProvisioning } from '../../../../src/core/state/provisioning.ts';
-import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
+import { stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { restoreSnapshot } from '../../../../src/operations/snapshot/restore.ts';
+import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { retryCommands } from '../../../../src/ui/outcomes.ts';
 import { migratedFrom } from '../../../lab/state/migrated-state.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
@@ -255,7 +255,7 @@ describe('skipping', () => {
 
   test('--no-wait runs nothing, and the steps wait until up has mounted the data disks', async () => {
     const it = lab();
-    expect(valueOf(await apply(it.ports, text, { wait: 'running' })).status).toBe('complete');
+    expect(valueOf(await apply(it.ports, text, { wait: false })).status).toBe('complete');
     expect(it.host.steps.runs).toEqual([]);
     expect(JSON.stringify(await provision(it.ports, text))).toContain('"reason":"disk_not_mounted"');
     expect(it.host.steps.runs).toEqual(settings);

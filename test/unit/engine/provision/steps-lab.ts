@@ -1,6 +1,6 @@
 import { prepareProvisioning } from '../../../../src/core/provision/prepare.ts';
-import { computePlan, converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { provisionSteps } from '../../../../src/engine/commands/guests/provision.ts';
+import { computePlan, converge } from '../../../../src/operations/apply/converge.ts';
+import { provisionSteps } from '../../../../src/operations/apply/provision.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
 import { resolved, upRequest, valueOf } from '../lab.ts';
 

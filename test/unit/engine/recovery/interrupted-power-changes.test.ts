@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
+import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import { oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
@@ -57,10 +57,10 @@ test('a previously ready guest is not reported as ready after a start without wa
   const silent = fail(failure('guest_not_ready', { node: 'meta', waitedMs: 0, lastError: 'no answer' }));
   const ports = { ...fixture.ports, guest: { ...fixture.ports.guest, check: () => Promise.resolve(silent) } };
   const unheard = [{ action: 'none', state: 'running', ready: false }];
-  expect(valueOf(await converge(ports, upRequest(oneNode, { wait: 'running' }))).nodes).toMatchObject(unheard);
+  expect(valueOf(await converge(ports, upRequest(oneNode, { wait: false }))).nodes).toMatchObject(unheard);
   valueOf(await stop(fixture.ports, stateRequest()));
   const started = [{ action: 'started', ready: false }];
-  expect(valueOf(await converge(fixture.ports, upRequest(oneNode, { wait: 'running' }))).nodes).toMatchObject(started);
+  expect(valueOf(await converge(fixture.ports, upRequest(oneNode, { wait: false }))).nodes).toMatchObject(started);
 });
 
 test.each([

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { recover } from '../../../../src/engine/commands/state/recover.ts';
-import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { recover } from '../../../../src/operations/inspect/recover.ts';
+import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { createCrashTrigger } from '../../../crash/crash-trigger.ts';
 import { withCrashPoints } from '../../../crash/crash-ports.ts';
@@ -25,7 +25,7 @@ async function killedAt(fixture, run, where) {
 }
 
 function request(changes = {}) {
-  return { dryRun: false, accept: null, yes: false, signal: new AbortController().signal, ...changes };
+  return { dryRun: false, accept: false, scope: null, yes: false, signal: new AbortController().signal, ...changes };
 }
 
 function withObservation(ports, evidence) {
@@ -136,10 +136,10 @@ test('a step that needs manual review stays open until the user accepts it', asy
   const { ports } = withObservation(dead, () => unknown('identity_unverifiable'));
   expect(verdictsOf(await recover(ports, request()))).toEqual(['start_vm manual']);
   expect(reasonsOf(await destroy(ports, stateRequest()))).toEqual(['recovery_undecided']);
-  const mistyped = await recover(ports, request({ accept: { nodes: ['mets'] } }));
+  const mistyped = await recover(ports, request({ accept: true, scope: ['mets'] }));
   expect(mistyped).toMatchObject({ failures: [{ reason: 'unknown_node', name: 'mets', nearest: 'meta' }] });
   expect(fixture.store.history.at(-1)?.operation?.steps.some(({ state }) => state === 'running')).toBe(true);
-  expect(verdictsOf(await recover(ports, request({ accept: { nodes: null } })))).toEqual(['start_vm lost']);
+  expect(verdictsOf(await recover(ports, request({ accept: true, scope: null })))).toEqual(['start_vm lost']);
   const newest = fixture.store.history.at(-1);
   expect(newest?.operation).toBeNull();
   expect(newest?.nodes['meta']?.process).toBeNull();
@@ -151,7 +151,7 @@ test('taking over from an owner of unknown liveness requires confirmation', asyn
   const dead = await killedAt(fixture, up, 'after hypervisor.launch');
   const ports = { ...dead, processes: { ...dead.processes, checkLiveness: () => 'unverifiable' } };
   expect(reasonsOf(await recover(ports, request()))).toEqual(['owner_unverifiable']);
-  expect(valueOf(await recover(ports, request({ accept: { nodes: null } }))).operations).toHaveLength(1);
+  expect(valueOf(await recover(ports, request({ accept: true, scope: null }))).operations).toHaveLength(1);
 });
 
 test('evidence is gathered again if the state changes during the probe', async () => {

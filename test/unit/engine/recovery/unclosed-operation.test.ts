@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
-import { operationDetails } from '../../../../src/engine/commands/state/history.ts';
-import { status as labStatus } from '../../../../src/engine/commands/state/status.ts';
-import { operationHistoryText } from '../../../../src/ui/history.ts';
+import { operationDetails } from '../../../../src/engine/inspect/history.ts';
+import { status as labStatus } from '../../../../src/operations/inspect/status.ts';
+import { operationHistoryText } from '../../../../src/operations/inspect/history-view.ts';
 import { plainNodes, valueOf } from '../lab.ts';
 import { cliAfter } from '../../cli/model-cli.ts';
 

@@ -1,11 +1,11 @@
 import { expect, test, vi } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { adopt } from '../../../../src/engine/commands/state/adopt.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { destroy, purge } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { deleteDiskSnapshot, deleteRetainedDisk, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
-import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { recover } from '../../../../src/engine/commands/state/recover.ts';
+import { adopt } from '../../../../src/operations/inspect/adopt.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { destroy, purge } from '../../../../src/operations/nodes/destroy.ts';
+import { deleteDiskSnapshot, deleteRetainedDisk, restoreDisk } from '../../../../src/operations/disk/disk.ts';
+import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { recover } from '../../../../src/operations/inspect/recover.ts';
 import { withLock } from '../../../../src/engine/runtime/lock.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { bringUp, lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
@@ -103,7 +103,7 @@ test('recover --accept refuses a VM that reappears during the prompt', async () 
   const observe = vi.spyOn(fixture.ports.hypervisor, 'observe');
   observe.mockResolvedValue({ kind: 'unknown', trace: 'none', detail: 'another PID namespace' });
   const ports = duringPrompt(fixture, () => observe.mockRestore());
-  expectRefused(fixture, await recover(ports, { accept: { nodes: null }, yes: false, dryRun: false, signal }));
+  expectRefused(fixture, await recover(ports, { accept: true, scope: null, yes: false, dryRun: false, signal }));
   expect(fixture.store.history.at(-1).nodes).toEqual(nodes);
 });
 

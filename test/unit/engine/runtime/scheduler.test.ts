@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { isReseedDue } from '../../../../src/core/guest/wake.ts';
-import { findGuest, findGuests } from '../../../../src/engine/commands/guests/access.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { resume, start, stop, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
+import { findGuest, findGuests } from '../../../../src/operations/access/guests.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { resume, start, stop, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { restoreSnapshot } from '../../../../src/operations/snapshot/restore.ts';
+import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { lab, plainNodes, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
 
@@ -115,12 +115,12 @@ const dueNodes = ({ store }) =>
     .map(({ name }) => name);
 
 describe.each([
-  ['snapshot restore', (ports) => restoreSnapshot(ports, snapshot({ wait: 'running' }))],
+  ['snapshot restore', (ports) => restoreSnapshot(ports, snapshot({ wait: false }))],
   [
     'resume',
     async (ports) => {
       valueOf(await suspend(ports, stateRequest()));
-      return resume(ports, stateRequest({ wait: 'running' }));
+      return resume(ports, stateRequest({ wait: false }));
     },
   ],
 ])('%s --no-wait', (_name, wake) => {
@@ -160,18 +160,18 @@ test('a login waits for a guest that a restore booted without waiting, but not a
     return sequence(fixture, ['ready']);
   };
   valueOf(await saveSnapshot(ports, snapshot({ name: 'disks', diskOnly: true })));
-  valueOf(await restoreSnapshot(ports, snapshot({ name: 'disks', wait: 'running' })));
+  valueOf(await restoreSnapshot(ports, snapshot({ name: 'disks', wait: false })));
   expect(await logIn()).toEqual(['ready 1']);
   expect(await logIn()).toEqual([]);
   valueOf(await stop(ports, stateRequest()));
-  valueOf(await converge(ports, upRequest(plainNodes(1), { wait: 'running' })));
+  valueOf(await converge(ports, upRequest(plainNodes(1), { wait: false })));
   expect(await logIn()).toEqual([]);
 });
 
 test('a login reseeds its guest without waiting for an operation on another node', async () => {
   const fixture = await savedLab(2);
   const { ports, host } = fixture;
-  valueOf(await restoreSnapshot(ports, snapshot({ wait: 'running' })));
+  valueOf(await restoreSnapshot(ports, snapshot({ wait: false })));
   const stopAfterLogin = async (...args) => {
     valueOf(await findGuest(ports, { ...stateRequest(), node: 'meta', command: 'exec' }));
     return ports.hypervisor.stop(...args);

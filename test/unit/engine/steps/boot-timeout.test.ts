@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { withoutHost } from '../../../../src/core/archive/portable.ts';
-import { restart, start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
+import { restart, start } from '../../../../src/operations/nodes/lifecycle.ts';
+import { restoreSnapshot } from '../../../../src/operations/snapshot/restore.ts';
+import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
 import { cachedUp, labWithTemplate } from '../cached-lab.ts';
 import { copyInto, otherLab, sendFrozen } from '../copy.ts';
@@ -56,7 +56,7 @@ test('up records and removes the timeout without touching a node', async () => {
 
 test('a restore and a clone use the current timeout, and an archive has none', async () => {
   const [it, clone] = [lab(), otherLab()];
-  const snapshot = stateRequest({ name: 's', diskOnly: false, wait: 'ready' });
+  const snapshot = stateRequest({ name: 's', diskOnly: false, wait: true });
   valueOf(await apply(it.ports, manifest()));
   valueOf(await saveSnapshot(it.ports, snapshot));
   valueOf(await apply(it.ports, manifest('40m')));

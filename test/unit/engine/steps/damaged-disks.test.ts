@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { reformatBlocker, maxSnapshots } from '../../../../src/core/spec/disks.ts';
-import { deleteDiskSnapshot, restoreDisk } from '../../../../src/engine/commands/disks/disk.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { deleteDiskSnapshot, restoreDisk } from '../../../../src/operations/disk/disk.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { stop } from '../../../../src/operations/nodes/lifecycle.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { oneNode, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 

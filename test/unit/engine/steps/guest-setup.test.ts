@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
-import { destroy } from '../../../../src/engine/commands/nodes/destroy.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { start } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { status } from '../../../../src/engine/commands/state/status.ts';
+import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { start } from '../../../../src/operations/nodes/lifecycle.ts';
+import { status } from '../../../../src/operations/inspect/status.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, reasonsOf, startedLab, stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
@@ -206,7 +206,7 @@ test('a recreated peer is detected even if the clock was set back', async () => 
   const fixture = await startedLab(twoNodes);
   const clock = { ...fixture.ports.clock, now: () => '2025-12-30T00:00:00.000Z' };
   const back = { ...fixture.ports, clock };
-  valueOf(await converge(back, upRequest(twoNodes, { command: 'recreate', scope: ['node-1'], wait: 'running' })));
+  valueOf(await converge(back, upRequest(twoNodes, { command: 'recreate', scope: ['node-1'], wait: false })));
   const warningsOf = async (name) =>
     valueOf(await status(back, { scope: null }))
       .nodes.find((node) => node.name === name)
@@ -239,10 +239,10 @@ test('a later command can make the first connection to a guest', async () => {
     const { nodes } = valueOf(await status(fixture.ports, { scope: null, check: { signal } }));
     return nodes.map(({ guest }) => guest?.answers);
   };
-  valueOf(await converge(fixture.ports, upRequest(threeNodes, { wait: 'running' })));
+  valueOf(await converge(fixture.ports, upRequest(threeNodes, { wait: false })));
   expect(await answers()).toEqual([true, true, true]);
   valueOf(
-    await converge(fixture.ports, upRequest(threeNodes, { command: 'recreate', scope: ['node-1'], wait: 'running' })),
+    await converge(fixture.ports, upRequest(threeNodes, { command: 'recreate', scope: ['node-1'], wait: false })),
   );
   expect(await answers()).toEqual([true, true, true]);
 });

@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { pendingGuestUpdates } from '../../../../src/core/guest/pending.ts';
 import { withOutputs } from '../../../../src/core/state/resources.ts';
-import { converge } from '../../../../src/engine/commands/nodes/apply.ts';
-import { start, stop } from '../../../../src/engine/commands/nodes/lifecycle.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
+import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
@@ -187,7 +187,7 @@ describe('an incomplete peer introduction', () => {
 
   test('is completed by up if the command did not wait for the guest', async () => {
     const fixture = await startedLab(twoNodes);
-    valueOf(await run(fixture, { command: 'recreate', scope: ['node-1'], wait: 'running' }));
+    valueOf(await run(fixture, { command: 'recreate', scope: ['node-1'], wait: false }));
     expect(pendingFor(fixture)).toEqual(['peer_keys']);
     valueOf(await run(fixture, {}));
     expectIntroduced(fixture);

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
-import { resume, suspend } from '../../../../src/engine/commands/nodes/lifecycle.ts';
-import { restoreSnapshot } from '../../../../src/engine/commands/snapshots/restore.ts';
-import { saveSnapshot } from '../../../../src/engine/commands/snapshots/save.ts';
+import { resume, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { restoreSnapshot } from '../../../../src/operations/snapshot/restore.ts';
+import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { bringUp, lab, oneNode, stateRequest, valueOf } from '../lab.ts';
 
 describe.each([
@@ -25,7 +25,7 @@ describe.each([
       },
       resources: { ...ports.resources, cpuIdentity: () => identity },
     });
-    const request = stateRequest({ name: 's', diskOnly: false, wait: 'ready' });
+    const request = stateRequest({ name: 's', diskOnly: false, wait: true });
     await bringUp({ ports: on('old') }, oneNode);
     valueOf(await save(on('old'), request));
     expect(valueOf(await load(on(cpu), request)).status).toBe('complete');

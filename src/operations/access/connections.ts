@@ -1,0 +1,144 @@
+// Operations that let other tools reach the nodes: the SSH configuration, the Ansible inventory and host names.
+import { homedir, userInfo } from 'node:os';
+import { join } from 'node:path';
+import type { OperationContext } from '../../api/context.ts';
+import type { SshConfigPorts } from '../../api/guest-access.ts';
+import { lastManifestPath, loadManifest, readExtraHosts } from '../../api/manifest.ts';
+import { userSshConfig } from '../../api/user-ssh-config.ts';
+import type { AnsibleHost } from '../../core/ansible/connections.ts';
+import { attempt } from '../../core/base/primitives.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
+import { absoluteSshFiles, checkSshPath, type LabHost, type SshConfigHost } from '../../core/guest/ssh.ts';
+import type { ResolvedLab } from '../../core/manifest/model.ts';
+import type { LabState } from '../../core/state/model.ts';
+import { readStateOrLastValid } from '../../engine/inspect/orphans.ts';
+import { failWithoutLab } from '../../engine/runtime/mutation.ts';
+import type { Layout } from '../../ports/state.ts';
+import type { InputOf, OptionsOf } from '../specs.ts';
+import { labHosts, type LabSshConfig, renderLabSshConfig, sshConfigHosts, type SshConfigUse } from './guests.ts';
+
+export interface ConfigRequest {
+  /** The absolute path of the file to edit. */
+  readonly config: string;
+}
+
+interface Installation extends Pick<LabSshConfig, 'hosts'> {
+  readonly leftOut: readonly string[];
+  readonly fragment: string;
+  /** If this failed, the fragment exists and the user can include it manually. */
+  readonly included: Awaited<ReturnType<SshConfigPorts['sshConfig']['include']>>;
+}
+
+interface Inventory {
+  readonly hosts: readonly AnsibleHost[];
+  readonly loginKey: string;
+  readonly knownHosts: string;
+}
+
+export async function renderConfig(context: OperationContext, use: SshConfigUse): Promise<Result<LabSshConfig>> {
+  const lab = await readLab(context, 'ssh-config');
+  if (!lab.ok) return lab;
+  const { layout, state } = lab.value;
+  return renderLabSshConfig(layout, state, use);
+}
+
+export async function listSshHosts(context: OperationContext): Promise<Result<readonly SshConfigHost[]>> {
+  const lab = await readLab(context, 'ssh-config');
+  return lab.ok ? ok(sshConfigHosts(lab.value.state)) : lab;
+}
+
+/** `read` renders the configuration. */
+export async function installSshConfig(
+  { config }: ConfigRequest,
+  context: OperationContext,
+  read = () => renderConfig(context, 'install'),
+): Promise<Result<Installation>> {
+  const ports = context.sshConfigPorts();
+  if (!ports.ok) return ports;
+  const lab = await read();
+  if (!lab.ok) return lab;
+  const { sshConfig } = ports.value;
+  await sshConfig.updateIncludeAfterMove(config);
+  const written = await sshConfig.write(lab.value.text, userSshConfig(context.env).path, config);
+  if (!written.ok) return written;
+  const included = await sshConfig.include(config);
+  return ok({ hosts: lab.value.hosts, leftOut: written.value, fragment: sshConfig.fragment, included });
+}
+
+export async function removeSshConfig(
+  { config }: ConfigRequest,
+  context: OperationContext,
+): Promise<Result<{ readonly fragment: string; readonly outcome: string }>> {
+  const ports = context.sshConfigPorts();
+  if (!ports.ok) return ports;
+  const { sshConfig } = ports.value;
+  const excluded = await sshConfig.exclude(config);
+  return excluded.ok ? ok({ fragment: sshConfig.fragment, outcome: excluded.value }) : excluded;
+}
+
+export async function listHosts(
+  { file }: OptionsOf<'hosts'>,
+  context: OperationContext,
+): Promise<Result<readonly LabHost[]>> {
+  const lab = await readLab(context, 'hosts');
+  if (!lab.ok) return lab;
+  const ports = context.readOnlyPorts();
+  if (!ports.ok) return ports;
+  const extra = await readExtraHosts(ports.value, { file, cwd: context.cwd });
+  if (!extra.ok) return extra;
+  return ok([...labHosts(lab.value.state), ...extra.value]);
+}
+
+export async function readInventory(
+  request: OptionsOf<'inventory'>,
+  context: OperationContext,
+): Promise<Result<Inventory>> {
+  const ports = context.sshConfigPorts();
+  if (!ports.ok) return ports;
+  const hosts = await listAnsibleHosts(request, context);
+  if (!hosts.ok) return hosts;
+  const { layout } = ports.value;
+  const usable = checkSshPath(layout.home);
+  return usable.ok ? ok({ hosts: hosts.value, ...absoluteSshFiles(layout) }) : usable;
+}
+
+export async function listAnsibleHosts(
+  { file }: InputOf<'inventory'>,
+  context: OperationContext,
+): Promise<Result<readonly AnsibleHost[]>> {
+  const lab = await readLab(context, 'inventory');
+  if (!lab.ok) return lab;
+  const ports = context.readOnlyPorts();
+  if (!ports.ok) return ports;
+  const { cwd } = context;
+  const manifest = await loadManifest(ports.value, { file: file ?? (await lastManifestPath(ports.value, cwd)), cwd });
+  return manifest.ok ? ok(ansibleHosts(manifest.value.desired, lab.value.state)) : manifest;
+}
+
+/** Pairs each host of the manifest with the connection to its node. Without a state, no host has a connection. */
+export function ansibleHosts({ nodes }: ResolvedLab, state: LabState | null): readonly AnsibleHost[] {
+  const connections = sshConfigHosts(state);
+  return nodes.map(({ hostKey, spec }) => ({
+    hostKey,
+    address: spec.address,
+    connection: connections.find(({ names }) => names[0] === spec.name) ?? null,
+    rootLogin: state?.lab?.applied[spec.name]?.spec.rootLogin,
+    privateInterface: state?.nodes[spec.name]?.guestSetup.outputs.privateInterface ?? undefined,
+  }));
+}
+
+/** Reads the state of an existing lab. The full set of ports is built only to diagnose a missing lab. */
+async function readLab(
+  context: OperationContext,
+  command: string,
+): Promise<Result<{ layout: Layout; state: LabState }>> {
+  const ports = context.sshConfigPorts();
+  if (!ports.ok) return ports;
+  const read = await readStateOrLastValid(ports.value);
+  if (!read.ok) return read;
+  const state = read.value.state;
+  if (state?.lab) return ok({ layout: ports.value.layout, state });
+  const allPorts = await context.ports();
+  if (!allPorts.ok) return allPorts;
+  return failWithoutLab(allPorts.value, command);
+}

@@ -1,0 +1,93 @@
+import { readMarker } from '../../api/ansible/rehearsal.ts';
+import { type OperationContext, withPorts } from '../../api/context.ts';
+import { selectOptionalNode } from '../../api/node-selection.ts';
+import type { HandlerRun } from '../../core/ansible/lost-handlers.ts';
+import type { Uuid } from '../../core/base/primitives.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
+import { inLab, plain } from '../implement.ts';
+import type { InputOf } from '../specs.ts';
+import type { PlayedNodes, TargetQuery } from './ansible-targets.ts';
+import type { AnsibleRequest } from './ansible.ts';
+import type { ConfigRequest } from './connections.ts';
+import { attachConsole } from './console.ts';
+import { serveGit } from './git.ts';
+import { findGuest, findVm } from './guests.ts';
+import { findPort, listForwards, listOpenForwards } from './port.ts';
+import { copy, exec, execInEach, type GuestQuery, runSession, withAccess, withGuest } from './sessions.ts';
+import { readGuestPort } from './spec.ts';
+
+// `exec` must not wait for the code of the other operations to load.
+const loadConnections = () => import('./connections.ts');
+const loadTargets = () => import('./ansible-targets.ts');
+
+export const work = {
+  exec,
+  session: runSession,
+  cp: copy,
+  console: attachConsole,
+  git: serveGit,
+  'run ansible': async (request: AnsibleRequest, context: OperationContext) =>
+    (await import('./ansible.ts')).runLocally(request, context),
+  'ssh-config install': async (request: ConfigRequest, context: OperationContext) =>
+    (await loadConnections()).installSshConfig(request, context),
+  'ssh-config remove': async (request: ConfigRequest, context: OperationContext) =>
+    (await loadConnections()).removeSshConfig(request, context),
+  ...inLab({
+    'exec nodes': execInEach,
+    port: (ports, { node, guestPort, protocol }) => findPort(ports, node, readGuestPort(guestPort, protocol)),
+    forwards: (ports, { node }) => listForwards(ports, node),
+    /** Probes no VM, because a tunnel asks repeatedly. */
+    'open forwards': (ports, { scope }) => listOpenForwards(ports, scope),
+  }),
+  ...plain({
+    /** Only a remote lab has a tunnel. */
+    tunnel(_request, context): Promise<Result<null>> {
+      const problem =
+        'the lab is on this machine, so its forwards need no tunnel; to list them, run port NODE in this lab';
+      return withPorts(context, () => Promise.resolve(usageError(problem)));
+    },
+    /** Serves until the signal aborts. */
+    async proxy({ node, port }, context) {
+      const { signal, onListening = () => Promise.resolve() } = context;
+      const { serveProxy } = await import('./proxy.ts');
+      const served = await withAccess({ node, command: 'proxy' }, context, (access, selected) =>
+        serveProxy(access, { node: selected, port, signal, onListening }),
+      );
+      return served.ok ? ok(null) : served;
+    },
+    'ssh-config': async (_request, context) => (await loadConnections()).renderConfig(context, 'print'),
+    inventory: async (request, context) => (await loadConnections()).readInventory(request, context),
+    hosts: async (request, context) => (await loadConnections()).listHosts(request, context),
+    'ssh hosts': async (_request, context) => (await loadConnections()).listSshHosts(context),
+    overview: (_request, context) =>
+      withAccess({ node: null, command: 'proxy' }, context, async (access) => ok(await access.overview())),
+  }),
+  /** Fails as `ssh` or `console` would if the node is unavailable, but does not connect. */
+  async 'check access'({ node, command }: GuestQuery, context: OperationContext): Promise<Result<null>> {
+    const selected = await selectOptionalNode(node, command, context);
+    if (!selected.ok) return selected;
+    const query = { node: selected.value, command, signal: context.signal };
+    const found = await withPorts<unknown>(context, (ports) => (command === 'ssh' ? findGuest : findVm)(ports, query));
+    return found.ok ? ok(null) : found;
+  },
+  'find guest': (query: GuestQuery, context: OperationContext) =>
+    withGuest(query, context, (_access, guest) => Promise.resolve(ok(guest))),
+  'rehearsal marker': readMarker,
+  'ansible hosts': async (request: InputOf<'inventory'>, context: OperationContext) =>
+    (await loadConnections()).listAnsibleHosts(request, context),
+  'ansible targets': (query: TargetQuery, context: OperationContext) =>
+    withPorts(context, async (ports) => (await loadTargets()).findTargets(ports, query, context.signal)),
+  'check guests': (nodes: PlayedNodes, context: OperationContext) =>
+    withPorts(context, async (ports) => (await loadTargets()).checkGuests(ports, nodes, context.signal)),
+  'track handlers': (run: HandlerRun, context: OperationContext) =>
+    withPorts(context, async (ports) =>
+      ok(await (await import('../../engine/provision/lost-handlers.ts')).trackHandlers(ports, run)),
+    ),
+  'await ports': (
+    { uuid, knownAtMs }: { readonly uuid: Uuid; readonly knownAtMs: number },
+    context: OperationContext,
+  ) =>
+    withPorts(context, async ({ labService }) =>
+      ok(await labService.listAutoPorts(uuid, { knownAtMs, signal: context.signal })),
+    ),
+};

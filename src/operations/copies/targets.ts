@@ -1,0 +1,90 @@
+// Opens the lab that a clone or an import fills, and gives it what is outside the disks: passwords and accepted access.
+import { dirname, join } from 'node:path';
+import { copyPasswords } from '../../api/adapters.ts';
+import { findRehearsal, markRehearsal, rehearsalPath } from '../../api/ansible/rehearsal.ts';
+import { acceptedAccess, directories } from '../../api/compose.ts';
+import { type OperationContext, withPorts } from '../../api/context.ts';
+import { labAt, type LabPorts } from '../../api/environment.ts';
+import { loadManifest } from '../../api/manifest.ts';
+import { findProject, readLabs } from '../../api/selection/selection.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
+import type { ChangeResult } from '../implement.ts';
+import type { LabRequest } from '../specs.ts';
+import { cloneLab } from './clone.ts';
+import { importLab, type ImportReport } from './import.ts';
+import { type NewLab, thisMachine, withNewLab } from './new-lab.ts';
+import type { CloneTarget } from './spec.ts';
+
+export interface Cloned extends ChangeResult {
+  /** The lab directory of the clone. */
+  readonly home: string;
+}
+
+export async function cloneInto(
+  source: LabPorts,
+  { target, ...options }: LabRequest<'clone'>,
+  context: OperationContext,
+): Promise<Result<Cloned>> {
+  const rehearsal = await findRehearsal({}, context);
+  if (!rehearsal.ok) return rehearsal;
+  const fill = async (ports: LabPorts): Promise<Result<Cloned>> => {
+    const isTemporary = 'sibling' in target ? target.isTemporary : 'home' in target;
+    const report = await cloneLab(source, withOwnEvents(ports, target, context), {
+      ...options,
+      isTemporary,
+      copyFiles: () => copyPasswords(source.layout.home, ports.layout.home),
+    });
+    const accepted = await acceptedAccess.read(source.layout.home);
+    if (report.ok && accepted.ok && accepted.value !== null)
+      await acceptedAccess.write(ports.layout.home, accepted.value);
+    if (report.ok && rehearsal.value !== null) await markRehearsal(ports, rehearsal.value);
+    return report.ok ? ok({ report: report.value, scope: null, home: ports.layout.home }) : report;
+  };
+  if ('name' in target) {
+    const { project = null, identity } = context.selected ?? {};
+    return withNewLab(context, { name: target.name, project, identity, site: thisMachine(context) }, fill);
+  }
+  const home = 'home' in target ? target.home : join(dirname(source.layout.home), target.sibling);
+  const ports = await context.contextOf(labAt(home)).ports();
+  return ports.ok ? fill(ports.value) : ports;
+}
+
+/** The commands in the warnings and failures of a second lab must not act on the selected lab. */
+export function withOwnEvents(ports: LabPorts, target: CloneTarget, { env }: OperationContext): LabPorts {
+  // A server does not know the lab's name on the client.
+  if ('sibling' in target) return ports;
+  // --lab would conflict with PADDOCK_HOME.
+  const lab = 'name' in target && env['PADDOCK_HOME'] === undefined ? target.name : null;
+  const about = { lab, home: lab === null ? ports.layout.home : null };
+  const emit: LabPorts['events']['emit'] = (event) => {
+    ports.events.emit(event.kind === 'warning' || event.kind === 'node_failed' ? { ...event, about } : event);
+  };
+  return { ...ports, events: { emit } };
+}
+
+export async function importInto(
+  ports: LabPorts,
+  request: LabRequest<'import'>,
+  context: OperationContext,
+): Promise<Result<ImportReport>> {
+  const withLab = async <T>(create: () => Promise<Result<T>>): Promise<Result<T>> => {
+    const lab = await importTarget(context);
+    return lab === null ? create() : withNewLab(context, { ...lab, site: thisMachine(context) }, create);
+  };
+  const report = await importLab(ports, { ...request, withLab });
+  if (!report.ok) return report;
+  const manifest = await loadManifest(ports, { file: null, cwd: context.cwd });
+  const rehearsal = manifest.ok ? rehearsalPath(manifest.value) : null;
+  if (rehearsal !== null) await markRehearsal(ports, rehearsal);
+  return report;
+}
+
+/** As with `up`, a new lab joins the caller's project. Returns null for a lab directory that the user chose. */
+export async function importTarget({ selected, cwd, env }: OperationContext): Promise<NewLab | null> {
+  if (selected === undefined || selected.name === null || selected.selectedBy === 'home') return null;
+  const { name, project, newProject = null, selectedBy } = selected;
+  const labs = await readLabs(env);
+  const callers = labs.ok && cwd !== null ? await findProject(directories.realPath(cwd), labs.value) : null;
+  const isOwn = selectedBy === 'directory' || callers === project;
+  return { name, project: (isOwn ? project : null) ?? newProject, mayBeMain: true };
+}

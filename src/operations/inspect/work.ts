@@ -1,0 +1,77 @@
+import { labRegistry } from '../../api/compose.ts';
+import type { OperationContext } from '../../api/context.ts';
+import type { LabPorts } from '../../api/environment.ts';
+import { findManifestPath } from '../../api/manifest.ts';
+import { groupMembers, listGroups, listNodeNames } from '../../api/node-selection.ts';
+import { isUnfetched } from '../../core/checkouts/work.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
+import type { LabStatus } from '../../core/report/reports.ts';
+import { findWork } from '../../engine/checkouts/work.ts';
+import { inLab, plain } from '../implement.ts';
+import { observedNodeState, observeLab, status } from './status.ts';
+
+/** Field names are public JSON keys. */
+export interface Summary {
+  readonly state: LabStatus;
+  readonly nodes: readonly { readonly name: string; readonly state: string }[];
+  readonly diskBytes: number;
+  readonly note: string | null;
+  /** Present if a private checkout has work that the host lacks. */
+  readonly hasUnfetchedWork?: true;
+}
+
+// `status` must not wait for the code of the other operations to load.
+const loadLogs = () => import('./logs.ts');
+const loadHistory = () => import('../../engine/inspect/history.ts');
+
+export const work = {
+  ...inLab({
+    status: (ports, { scope, check, signal }) => status(ports, { scope, ...(check && { check: { signal } }) }),
+    summary: (ports, _request, { vmSearch = {} }) => summarize(ports, vmSearch),
+    changes: async (ports, request) => (await import('./changes.ts')).findChanges(ports, request),
+    'event log': async (...call) => (await loadLogs()).readEventLog(...call),
+    'node log': async (...call) => (await loadLogs()).readNodeLog(...call),
+    'network log': async (...call) => (await loadLogs()).readNetworkLog(...call),
+    recover: async (ports, request) => (await import('./recover.ts')).recover(ports, request),
+    /** `failures` describes the VMs and disks that are still missing from the state. */
+    async adopt(ports, request) {
+      const { adopt, requireAdopted } = await import('./adopt.ts');
+      const report = await adopt(ports, request);
+      if (!report.ok) return report;
+      const verified = request.dryRun ? ok(undefined) : await requireAdopted(ports);
+      return ok({ report: report.value, failures: verified.ok ? [] : verified.failures });
+    },
+  }),
+  ...plain({
+    async history(_request, context) {
+      const ports = context.readOnlyPorts();
+      return ports.ok ? (await loadHistory()).history(ports.value) : ports;
+    },
+    async 'history show'({ id }, context) {
+      const ports = context.readOnlyPorts();
+      return ports.ok ? (await loadHistory()).operationDetails(ports.value, id) : ports;
+    },
+    groups: (_request, context) => listGroups(context),
+    'node names': (_request, context) => listNodeNames(context),
+    'manifest path': (_request, context) => findManifestPath(context),
+  }),
+  'group members': groupMembers,
+};
+
+/** What `list` shows of a lab. */
+async function summarize(
+  ports: LabPorts,
+  vmSearch: NonNullable<OperationContext['vmSearch']>,
+): Promise<Result<Summary>> {
+  const listVms = (pid?: number) =>
+    pid === undefined ? (vmSearch.found ??= ports.hypervisor.listVms()) : ports.hypervisor.listVms(pid);
+  const report = await observeLab({ ...ports, hypervisor: { ...ports.hypervisor, listVms } }, null);
+  if (!report.ok) return report;
+  const { note, unregistered, observed } = report.value;
+  const nodes = observed.map((node) => ({ name: node.record.name, state: observedNodeState(node) }));
+  const first = nodes[0]?.state ?? (unregistered.length > 0 ? 'unknown' : 'empty');
+  const state = nodes.every((node) => node.state === first) ? first : 'mixed';
+  const work = await Promise.all(observed.map(({ record }) => findWork({ ports, record })));
+  const mark = work.flat().some(isUnfetched) && ({ hasUnfetchedWork: true } as const);
+  return ok({ diskBytes: await labRegistry.diskUsageBytes(ports.layout.home), state, nodes, note, ...mark });
+}

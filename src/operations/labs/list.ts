@@ -1,0 +1,75 @@
+// Summarizes every lab of the user. Takes no lock.
+import pLimit from 'p-limit';
+import { labRegistry } from '../../api/compose.ts';
+import type { OperationContext } from '../../api/context.ts';
+import type { Environment, SelectedLab } from '../../api/environment.ts';
+import { isInPlace, locateLab, readLabs } from '../../api/selection/selection.ts';
+import { describeFailures } from '../../core/errors/catalog.ts';
+import { type Failed, ok, type Result } from '../../core/errors/result.ts';
+import { operations } from '../call.ts';
+import type { Summary } from '../inspect/work.ts';
+import { openContext } from '../open-context.ts';
+
+type Lab = Pick<SelectedLab, 'name' | 'home' | 'project'>;
+type ListedLab = Lab & Pick<SelectedLab, 'identity'>;
+
+const maxParallelLabs = 16;
+
+/** Field names are public JSON keys. */
+export interface LabSummary extends Lab, Summary {
+  readonly selected: boolean;
+  readonly projectMissing: boolean;
+  /** Absent for a lab on this machine. */
+  readonly server?: string;
+}
+
+interface Shared extends Required<Pick<OperationContext, 'vmSearch'>> {
+  readonly unreachable: Map<string, Failed>;
+}
+
+/** Lists the named labs, and the selected lab if it has no name. A lab that cannot be read has the state `unknown`. */
+export async function listLabs(environment: Environment): Promise<Result<readonly LabSummary[]>> {
+  const labs = await readLabs(environment.env, [environment.cwd]);
+  if (!labs.ok) return labs;
+  const { selected } = environment;
+  const shared: Shared = { unreachable: new Map(), vmSearch: {} };
+  const [limit, oneAtATime] = [pLimit(maxParallelLabs), pLimit(1)];
+  const describe = async ({ name, home, project, identity = null }: ListedLab): Promise<LabSummary[]> => {
+    if (name === null && (await labRegistry.contents(home)) === 'nothing') return [];
+    const lab = { name, home, project };
+    const located = await locateLab({ ...lab, selectedBy: 'name', manifest: null }, { ...environment, server: null });
+    const remote = located.ok ? located.value.remote : undefined;
+    const read = async () => (located.ok ? summarize({ ...environment, selected: located.value }, shared) : located);
+    // A login to a server may ask a question.
+    const summary = await (remote === undefined ? read() : oneAtATime(read));
+    return [
+      {
+        ...lab,
+        ...(remote !== undefined && { server: remote.server }),
+        selected: selected?.name === name,
+        projectMissing: project !== null && !isInPlace({ project, identity }),
+        ...(summary.ok ? summary.value : await unknownSummary(home, summary)),
+      },
+    ];
+  };
+  const listed = [...labs.value.all, ...(selected?.name === null ? [selected] : [])];
+  return ok((await limit.map(listed, describe)).flat());
+}
+
+/** A server that does not answer is tried only once. */
+async function summarize(environment: Environment, { unreachable, vmSearch }: Shared): Promise<Result<Summary>> {
+  const remote = environment.selected?.remote;
+  if (remote?.inUse === false) return ok({ diskBytes: 0, state: 'empty', nodes: [], note: null });
+  const context = openContext(ok(null), environment);
+  if (remote === undefined) return operations.summary({}, { ...context, vmSearch });
+  const summary = unreachable.get(remote.server) ?? (await operations.summary({}, context));
+  await context.remote?.close();
+  if (!summary.ok && summary.failures.some((each) => 'server' in each && each.reason !== 'remote_lab_replaced'))
+    unreachable.set(remote.server, summary);
+  return summary;
+}
+
+async function unknownSummary(home: string, { failures }: Failed): Promise<Summary> {
+  const note = describeFailures(failures);
+  return { diskBytes: await labRegistry.diskUsageBytes(home), state: 'unknown', nodes: [], note };
+}

@@ -1,0 +1,56 @@
+// The types of the views, which turn the result of an operation into the text and the JSON of the CLI and the library.
+import type { OperationContext } from '../api/context.ts';
+import { type FinalOutcome, operationOutcome, success, type SuggestionContext } from '../ui/outcomes.ts';
+import type { OperationName, ResultOf } from './call.ts';
+import type { CommandRequest } from './command-line.ts';
+import type { ChangeResult } from './implement.ts';
+import type { OptionsOf } from './specs.ts';
+
+export interface Caller extends OperationContext, Pick<SuggestionContext, 'commandOptions'> {
+  /** Whether stdout may use color. */
+  readonly color: boolean;
+  readonly verbose: boolean;
+  /** The user has accepted an offer to run this command before another, so it need not name a next step. */
+  readonly isRemedy?: true;
+}
+
+export interface ViewContext extends Caller, SuggestionContext {
+  readonly command: OperationName;
+}
+
+export type View<Name extends OperationName> = (
+  result: ResultOf<Name>,
+  request: OptionsOf<Name>,
+  context: ViewContext,
+) => FinalOutcome | Promise<FinalOutcome>;
+
+/** Without a view, the result is the JSON, and there is no text. */
+export type Views = { readonly [Name in OperationName]?: View<Name> };
+
+/** The exit status for changes or problems, with `--exit-code`. */
+export const findingsExit = 10;
+
+/** The view of an operation whose JSON is its result. */
+export function withText<Value, Request>(
+  text: (result: Value, request: Request, context: ViewContext) => string,
+): (result: Value, request: Request, context: ViewContext) => FinalOutcome {
+  return (result, request, context) => success({ json: result, text: text(result, request, context) });
+}
+
+export function changeView(
+  { report, scope }: ChangeResult,
+  options: CommandRequest,
+  context: ViewContext,
+): Promise<FinalOutcome> {
+  return operationOutcome(context.command, report, { ...context, arguments: scope ?? [], options });
+}
+
+/** Prints the list that the command's confirmation would show. */
+export function previewView(
+  { lines }: { readonly lines: readonly string[] },
+  _request: unknown,
+  { command }: ViewContext,
+): FinalOutcome {
+  const summary = lines.length === 0 ? 'nothing to do' : 'dry run, nothing was changed';
+  return success({ json: { dryRun: true, command, lines }, text: [...lines, `${command}: ${summary}`].join('\n') });
+}
