@@ -1,107 +1,64 @@
-// Reads and writes `vm_ansible`. Each reader returns undefined after reporting an error.
+// The value type of `vm_ansible`, and its form in the saved manifest.
 import * as z from 'zod';
-import { failure } from '../errors/result.ts';
 import type { AnsibleOptions } from '../provision/model.ts';
-import { readLiteral } from './step-options.ts';
-import { readPath } from './step-readers.ts';
-import {
-  childContext,
-  falseWords,
-  locateValue,
-  type ReadContext,
-  readBoolean,
-  readFields,
-  readList,
-  trueWords,
-} from './value-readers.ts';
-import type { ValueSchemas } from './value-schemas.ts';
-import { isNull, type YamlNode } from './yaml-tree.ts';
+import { path, templateText } from './step-options.ts';
+import { boolean, booleanWords, numberSchema, textSchema } from './value-readers.ts';
+import { mapping, oneOrMany, shared, unlessEmpty, ValueType, withoutUnset } from './value-type.ts';
+import { isNull } from './yaml-tree.ts';
 
 export const ansibleExample = '{ local_tasks: false, skip: [backup] }';
-const tasks = { noun: 'a task or role', example: '[Announce the change, backup]' };
-const files = { noun: 'a file', example: '[group_vars/all/vault.yml]' };
+const tasksExample = '[Announce the change, backup]';
 
-export function ansibleSchema({ boolean, oneOrMany, text, number }: ValueSchemas): z.ZodType {
-  const names = oneOrMany(text.min(1).or(number));
-  return z.strictObject({
-    local_tasks: boolean
-      .or(names)
-      .describe('true, false, or the tasks and roles that may act on this computer')
-      .optional(),
-    skip: z.literal(false).or(names).describe('names of tasks and roles to skip, with * for any text').optional(),
-    overrides: text.min(1).describe('directory whose files replace those of the project').optional(),
-    real_vaults: boolean
-      .or(names)
-      .describe('true, false, or the files whose vaults a rehearsal may decrypt, with * for any text')
-      .optional(),
+const namesSchema = shared(() => oneOrMany(textSchema().min(1).or(numberSchema())));
+
+/** True, or a list of names. False gives an empty list. */
+function selection(noun: string, example: string): ValueType<true | readonly string[]> {
+  // A name is compared as text, so it may contain the Jinja of the task's own name.
+  const name = new ValueType(namesSchema, (input) => {
+    const { node } = input;
+    if (node.kind === 'scalar' && !isNull(node) && node.text.trim() !== '') return templateText.read(input);
+    return input.reject('wrong_type', { expected: `the name of ${noun}, in quotes if it has a colon or braces` });
   });
+  const several = name.list({ example }).refine((names) => [...new Set(names)]);
+  // A list would refuse Jinja in a single name.
+  const names = name.refine((only) => [only]).or(several, ({ node }) => node.kind !== 'scalar' || isNull(node));
+  const all = boolean.refine((selectsAll) => selectsAll || []);
+  return all.or(names.withSchema(namesSchema), (input) => !input.isWord(booleanWords));
 }
 
-export function readAnsibleOptions(node: YamlNode, context: ReadContext): AnsibleOptions | undefined {
-  const fields = ['local_tasks', 'skip', 'overrides', 'real_vaults'] as const;
-  const found = readFields(node, context, { fields, required: [], example: ansibleExample });
-  if (found === undefined) return undefined;
-  const localTasks = found.local_tasks ? readSelection(found.local_tasks, childContext(context, '.local_tasks')) : null;
-  const skip = found.skip ? readSkipped(found.skip, childContext(context, '.skip')) : [];
-  const overrides = found.overrides ? readPath(found.overrides, childContext(context, '.overrides')) : null;
-  const vaults = found.real_vaults
-    ? readSelection(found.real_vaults, childContext(context, '.real_vaults'), files)
-    : null;
-  if (localTasks === undefined || skip === undefined || overrides === undefined || vaults === undefined)
-    return undefined;
-  return {
-    ...(localTasks !== null && { localTasks }),
-    ...(skip.length > 0 && { skip }),
-    ...(overrides !== null && { overrides }),
-    ...(vaults !== null && { realVaults: vaults }),
-  };
-}
+const tasks = selection('a task or role', tasksExample);
+const vaultFiles = selection('a file', '[group_vars/all/vault.yml]');
+const directory = path.withSchema(() => textSchema().min(1));
+
+const skippedTasks = tasks
+  .withSchema(() => z.literal(false).or(namesSchema()))
+  .refine((names, input) => {
+    const expected = `names of tasks and roles, for example ${tasksExample}`;
+    return names === true ? input.reject('wrong_type', { expected }) : names;
+  });
+
+const ansibleFields = {
+  local_tasks: tasks.optional('true, false, or the tasks and roles that may act on this computer'),
+  skip: skippedTasks.optional('names of tasks and roles to skip, with * for any text'),
+  overrides: directory.optional('directory whose files replace those of the project'),
+  real_vaults: vaultFiles.optional(
+    'true, false, or the files whose vaults a rehearsal may decrypt, with * for any text',
+  ),
+};
+
+export const ansibleOptions = mapping(
+  { fields: ansibleFields, example: ansibleExample },
+  ({ local_tasks: localTasks, skip, overrides, real_vaults: realVaults }): AnsibleOptions =>
+    withoutUnset({ localTasks, skip: unlessEmpty(skip), overrides, realVaults }),
+);
 
 /** `locate` converts a path that is relative to the manifest. */
-export function writeAnsibleOptions(
-  { localTasks, skip, overrides, realVaults }: AnsibleOptions,
-  locate: (path: string) => string,
-): object {
-  return {
-    ...(localTasks !== undefined && { local_tasks: localTasks }),
-    ...(skip && { skip }),
-    ...(overrides !== undefined && { overrides: locate(overrides) }),
-    ...(realVaults && { real_vaults: realVaults === true || realVaults.map((path) => locate(path)) }),
-  };
-}
-
-/** False gives an empty list. */
-function readSelection(
-  node: YamlNode,
-  context: ReadContext,
-  { noun, example } = tasks,
-): true | readonly string[] | undefined {
-  if (node.kind === 'scalar' && [...trueWords, ...falseWords].includes(node.text.toLowerCase())) {
-    const selectsAll = readBoolean(node, context);
-    return selectsAll === false ? [] : selectsAll;
-  }
-  if (node.kind === 'scalar' && !isNull(node)) {
-    // readList would refuse Jinja in a single name.
-    const name = readName(node, context, noun);
-    return name === undefined ? undefined : [name];
-  }
-  const names = readList(node, context, { example, item: (item, inner) => readName(item, inner, noun) });
-  return names && [...new Set(names)];
-}
-
-function readSkipped(node: YamlNode, context: ReadContext): readonly string[] | undefined {
-  const names = readSelection(node, context);
-  if (names !== true) return names;
-  const expected = `names of tasks and roles, for example ${tasks.example}`;
-  context.report(failure('wrong_type', { ...locateValue(node, context), expected }));
-  return undefined;
-}
-
-/** A name is compared as text, so it may contain the Jinja of the task's own name. */
-function readName(node: YamlNode, context: ReadContext, noun: string): string | undefined {
-  if (node.kind === 'scalar' && !isNull(node) && node.text.trim() !== '')
-    return readLiteral(node, { ...context, notify: () => undefined });
-  const expected = `the name of ${noun}, in quotes if it has a colon or braces`;
-  context.report(failure('wrong_type', { ...locateValue(node, context), expected }));
-  return undefined;
+export function writeAnsibleOptions(options: AnsibleOptions, locate: (path: string) => string): object {
+  const { localTasks, skip, overrides, realVaults } = options;
+  return withoutUnset({
+    local_tasks: localTasks,
+    skip,
+    overrides: overrides && locate(overrides),
+    real_vaults: realVaults === true || realVaults?.map((each) => locate(each)),
+  });
 }

@@ -9,7 +9,8 @@ import type { Notify } from './diagnostics.ts';
 import { describeForeignHost } from './foreign-hosts.ts';
 import type { Assignment, AssignmentOf, ConnectionAssignment, Group, HostEntry, Manifest } from './inventory.ts';
 import { isLocalConnection, localNames } from './this-computer.ts';
-import { isNodeName, nodeNameRule, showText } from './value-readers.ts';
+import { isNodeName, nodeNameRule } from './value-readers.ts';
+import { showText } from './yaml-tree.ts';
 import { isVariableName, type VariableName, variables, writeValue } from './variables.ts';
 
 export interface Host {

@@ -1,59 +1,40 @@
-// Reads the values of `vm_internet` in a manifest.
+// The value types of `vm_internet` and `vm_host_ports`.
 import { isScalar, isSeq, parseDocument, visit } from 'yaml';
-import { failure } from '../errors/result.ts';
-import { packagesEntry, parseDestination, type ParsedDestination } from '../network/destinations.ts';
-import { type LoopbackPorts, sortedPorts } from '../network/loopback-ports.ts';
-import {
-  falseWords,
-  locateValue,
-  type ReadContext,
-  readInteger,
-  readList,
-  readScalar,
-  trueWords,
-} from './value-readers.ts';
-import { isNull, type YamlNode } from './yaml-tree.ts';
+import { packagesEntry, parseDestination } from '../network/destinations.ts';
+import { sortedPorts } from '../network/loopback-ports.ts';
+import { boolean, booleanWords, integer, keyword, scalar } from './value-readers.ts';
+import { isNull } from './yaml-tree.ts';
 
 export const internetExample = '[packages, download.example.org]';
 
-/** A single word is more likely a mistyped value than the name of a host. */
-export function readInternet(node: YamlNode, context: ReadContext): boolean | readonly string[] | undefined {
-  if (node.kind !== 'list') {
-    const expected = `true, false or a list such as ${internetExample}`;
-    const word = readScalar(node, context, expected)?.text.toLowerCase();
-    if (word === undefined) return undefined;
-    if (isBoolean(word)) return trueWords.includes(word);
-    if (!word.includes('.') && word !== packagesEntry) {
-      context.report(failure('wrong_type', { ...locateValue(node, context), expected }));
-      return undefined;
-    }
-  }
-  const entries = readList(node, context, { example: internetExample, item: readEntry });
-  return entries && [...new Set(entries)].sort();
-}
-
-export function readHostPorts(node: YamlNode, context: ReadContext): LoopbackPorts | undefined {
-  if (node.kind === 'scalar' && node.text.toLowerCase() === 'all') return 'all';
-  const range = { min: 1, max: 65_535, example: '5432, or all in place of the list' };
-  const ports = readList(node, context, { example: '[5432]', item: (item, at) => readInteger(item, at, range) });
-  return ports && sortedPorts(ports);
-}
-
-function isBoolean(word: string): boolean {
-  return trueWords.includes(word) || falseWords.includes(word);
-}
-
-function readEntry(node: YamlNode, context: ReadContext): string | undefined {
-  const text = readScalar(node, context, "one destination, such as 'git.example.org:22'")?.text.toLowerCase();
-  if (text === undefined) return undefined;
-  const parsed: ParsedDestination = isBoolean(text)
+const destination = scalar("one destination, such as 'git.example.org:22'").refine((text, input) => {
+  const parsed = input.isWord(booleanWords)
     ? { problem: 'write this value without a list' }
-    : parseDestination(isNull(node) ? '' : text);
+    : parseDestination(isNull(input.node) ? '' : text.toLowerCase());
   if ('entry' in parsed) return parsed.entry;
-  const about = { ...locateValue(node, context), ...(text.includes('@') && { shown: '…' }) };
-  context.report(failure('bad_setting', { ...about, rule: parsed.problem }));
-  return undefined;
-}
+  return input.reject('bad_setting', { ...(text.includes('@') && { shown: '…' }), rule: parsed.problem });
+});
+
+const destinations = destination.list({ example: internetExample }).refine((entries) => [...new Set(entries)].sort());
+
+const expected = `true, false or a list such as ${internetExample}`;
+
+/** A single word is more likely a mistyped value than the name of a host. */
+const oneDestination = scalar(expected).refine((word, input) =>
+  word.includes('.') || input.isWord([packagesEntry])
+    ? destinations.read(input)
+    : input.reject('wrong_type', { expected }),
+);
+
+const allowed = oneDestination.or(destinations, ({ node }) => node.kind === 'list').withSchema(destinations.schema);
+
+export const internet = boolean.or(allowed, (input) => !input.isWord(booleanWords));
+
+const hostPortList = integer({ min: 1, max: 65_535, example: '5432, or all in place of the list' })
+  .list({ example: '[5432]' })
+  .refine((ports) => sortedPorts(ports));
+
+export const hostPorts = keyword('all').or(hostPortList, (input) => !input.isWord(['all']));
 
 /** The text of a manifest without the values of `vm_internet`, which the cache compares by their meaning. */
 export function withoutDestinations(text: string): string {

@@ -5,7 +5,8 @@ import { fail, failure, type Failure, ok, type Result } from '../errors/result.t
 import { ipv4Octets } from '../spec/units.ts';
 import { collectErrors, collectNotices, type Notice, type NoticeReason } from './diagnostics.ts';
 import { explainWithLookAlikes, type LookAlike } from './look-alikes.ts';
-import { containsTemplate, isNodeName, type ReadContext, shortTag, showNode, showText } from './value-readers.ts';
+import { isNodeName } from './value-readers.ts';
+import type { ReadContext } from './value-type.ts';
 import {
   documentedVariables,
   isVariableName,
@@ -23,6 +24,10 @@ import {
   classifyScalar,
   type YamlEntry,
   type YamlNode,
+  containsTemplate,
+  shortTag,
+  showNode,
+  showText,
 } from './yaml-tree.ts';
 
 /** An inventory before inheritance. It holds only the variables that Paddock uses: the others may be secrets. */

@@ -1,6 +1,5 @@
 // The manifest's JSON Schema, for validation and completion in editors.
 import * as z from 'zod';
-import { valueSchemas } from './value-schemas.ts';
 import { documentedVariables, isVariableName, variableHelp, variableNames } from './variables.ts';
 
 /**
@@ -16,7 +15,7 @@ const properties = Object.fromEntries(
   [...documentedVariables].map(([name, descriptor]) => {
     const { meaning, standard } = variableHelp(descriptor);
     const description = standard === null ? meaning : `${meaning} Default: ${standard}.`;
-    return [name, descriptor.schema(valueSchemas).describe(description).optional()];
+    return [name, descriptor.schema().describe(description).optional()];
   }),
 );
 

@@ -1,33 +1,24 @@
 // Reads the mount options of a data disk. Only known names pass, because an option can also skip the journal, mount
 // another device or change the boot. The guest's kernel checks the values.
+import * as z from 'zod';
 import { nearestName } from '../base/text.ts';
-import { failure } from '../errors/result.ts';
 import type { DiskSpec } from '../spec/spec.ts';
-import { locateValue, type ReadContext, readList, readText } from './value-readers.ts';
-import type { YamlNode } from './yaml-tree.ts';
+import { text } from './value-readers.ts';
+import type { ValueType } from './value-type.ts';
 
 /** Accepts a list, or commas as in fstab. The order is kept, because a later option overrides an earlier one. */
-export function readMountOptions(
-  node: YamlNode,
-  context: ReadContext,
-  fs: DiskSpec['fs'],
-): readonly string[] | undefined {
-  const items = readList(node, context, {
-    example: '[noatime, nodev]',
-    item: (item, itemContext) => {
-      const text = readText(item, itemContext);
-      if (text === undefined) return undefined;
-      const options = text.split(/[\s,]+/u).filter((option) => option !== '' && !impliedOptions.includes(option));
-      for (const option of options) {
-        const rule = findBrokenRule(option, fs);
-        if (rule === null) continue;
-        itemContext.report(failure('bad_mount_option', { ...locateValue(item, itemContext), rule }));
-        return undefined;
-      }
-      return options;
-    },
+export function mountOptions(fs: DiskSpec['fs']): ValueType<readonly string[]> {
+  const item = text.withSchema(z.string).refine((written, input) => {
+    const options = written.split(/[\s,]+/u).filter((option) => option !== '' && !impliedOptions.includes(option));
+    for (const option of options) {
+      const rule = findBrokenRule(option, fs);
+      if (rule !== null) return input.reject('bad_mount_option', { rule });
+    }
+    return options;
   });
-  return items?.flat().filter((option, index, all) => all.lastIndexOf(option) === index);
+  return item
+    .list({ example: '[noatime, nodev]' })
+    .refine((items) => items.flat().filter((option, index, all) => all.lastIndexOf(option) === index));
 }
 
 const impliedOptions = ['defaults', 'auto', 'nofail', 'nouser'];

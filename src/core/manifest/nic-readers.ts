@@ -1,20 +1,10 @@
-// Readers for `vm_nics`, `vm_interface` and `vm_domain`. Each returns undefined after reporting an error.
-import * as z from 'zod';
+// The value types of `vm_nics`, `vm_interface`, `vm_server_addresses` and `vm_domain`.
 import type { Position } from '../base/primitives.ts';
-import { failure } from '../errors/result.ts';
-import { parseInterfaceAddress } from '../spec/addresses.ts';
+import { parseInterfaceAddress, parseServerAddress } from '../spec/addresses.ts';
 import { inventoryNetwork, type NicSpec, nicsLimit } from '../spec/nics.ts';
-import {
-  childContext,
-  domainPattern,
-  locateValue,
-  type ReadContext,
-  readFields,
-  readList,
-  readScalar,
-} from './value-readers.ts';
-import type { ValueSchemas } from './value-schemas.ts';
-import { isNull, type YamlNode } from './yaml-tree.ts';
+import { domainPattern, scalar, textOrNumberSchema, textSchema } from './value-readers.ts';
+import { mapping, oneOrMany, readList, type Schema, ValueType, withoutUnset } from './value-type.ts';
+import { isNull } from './yaml-tree.ts';
 
 /** A NIC and the places of its values, for the checks that compare several NICs. */
 export interface DeclaredNic {
@@ -22,76 +12,24 @@ export interface DeclaredNic {
   readonly at: { readonly address: Position; readonly name: Position; readonly mac: Position };
 }
 
-const nicExample = '{network: dmz, address: 192.168.1.1/24}';
-
-export function readNics(node: YamlNode, context: ReadContext): readonly DeclaredNic[] | undefined {
-  if (node.kind === 'list' && node.items.length > nicsLimit) {
-    const rule = `a node can have at most ${nicsLimit} added NICs`;
-    context.report(failure('bad_nic', { ...locateValue(node, context), shown: `${node.items.length} NICs`, rule }));
-    return undefined;
-  }
-  return readList(node, context, { example: `[${nicExample}]`, item: readNic });
-}
-
-/** The inverse of the reader. */
-export function writeNic({ addresses, ...rest }: NicSpec): object {
-  return addresses.length === 0 ? rest : { ...rest, address: addresses };
-}
-
-/** For the editor's JSON Schema. */
-export function nicSchema({ text, number, oneOrMany }: ValueSchemas): z.ZodType {
-  const network = text.or(number).describe('NICs with the same network name reach each other');
-  const address = oneOrMany(text).nullable().describe('IPv4 or IPv6, such as 192.168.1.1/24; default none').optional();
-  const name = text.describe('interface name in the guest').optional();
-  const mac = text.or(number).describe('default: derived from the lab, the node and the network').optional();
-  return z.strictObject({ network, address, addresses: address, name, mac }).or(network);
-}
-
-const nicFields = ['network', 'address', 'addresses', 'name', 'mac'] as const;
-type NicFields = Partial<Record<(typeof nicFields)[number], YamlNode>>;
-
-/** A plain name is a NIC without an address on that network. */
-function readNic(node: YamlNode, context: ReadContext): DeclaredNic | undefined {
-  const fields: NicFields | undefined =
-    node.kind === 'scalar'
-      ? { network: node }
-      : readFields(node, context, { fields: nicFields, required: ['network'], example: nicExample });
-  if (fields?.network === undefined) return undefined;
-  const network = readParsed(fields.network, childContext(context, '.network'), parseNetwork);
-  const addresses = readAddresses(fields, childContext(context, '.address'));
-  const name = fields.name === undefined ? null : readInterfaceName(fields.name, childContext(context, '.name'));
-  const mac = fields.mac === undefined ? null : readParsed(fields.mac, childContext(context, '.mac'), parseMac);
-  if (network === undefined || addresses === undefined || name === undefined || mac === undefined) return undefined;
-  const locate = (field = node): Position => context.locate(field.offset);
-  return {
-    spec: { network, addresses, ...(name !== null && { name }), ...(mac !== null && { mac }) },
-    at: { address: locate(fields.address ?? fields.addresses), name: locate(fields.name), mac: locate(fields.mac) },
-  };
-}
-
-function readAddresses({ address, addresses }: NicFields, context: ReadContext): readonly string[] | undefined {
-  const lists = [address, addresses].map((node) =>
-    node === undefined || isNull(node)
-      ? []
-      : readList(node, context, {
-          example: '[192.168.1.1/24, "fd00::1/64"]',
-          item: (item, itemContext) => readParsed(item, itemContext, parseInterfaceAddress),
-        }),
-  );
-  return lists.every((list) => list !== undefined) ? lists.flat() : undefined;
-}
-
 /** The normalized value, or the rule that the text breaks. */
 type Parsed = string | { readonly rule: string };
 
 /** Takes the text as written: YAML 1.1 reads an unquoted MAC address such as 52:54:00:12:34:56 as a number. */
-function readParsed(node: YamlNode, context: ReadContext, parse: (text: string) => Parsed): string | undefined {
-  const scalar = readScalar(node, context, 'text');
-  if (scalar === undefined) return undefined;
-  const parsed = parse(isNull(scalar) ? '' : scalar.text);
-  if (typeof parsed === 'string') return parsed;
-  context.report(failure('bad_nic', { ...locateValue(node, context), ...parsed }));
-  return undefined;
+function parsedBy(parse: (text: string) => Parsed, schema?: Schema): ValueType<string> {
+  return scalar('text', schema).refine((text, input) => {
+    const parsed = parse(isNull(input.node) ? '' : text);
+    return typeof parsed === 'string' ? parsed : input.reject('bad_nic', parsed);
+  });
+}
+
+/** An empty value counts as an empty list. */
+function listOrNull<T>(item: ValueType<T>, example: string): ValueType<readonly T[]> {
+  const items = item.list({ example });
+  return new ValueType(
+    () => items.schema().nullable(),
+    (input) => (isNull(input.node) ? [] : items.read(input)),
+  );
 }
 
 function parseNetwork(text: string): Parsed {
@@ -114,25 +52,93 @@ function parseMac(text: string): Parsed {
 
 const kernelNames: readonly string[] = ['lo', 'all', 'default'];
 
-export function readInterfaceName(node: YamlNode, context: ReadContext): string | undefined {
-  return readParsed(node, context, (name) => {
-    if (name === 'mgmt0') return { rule: 'mgmt0 is the management interface. Choose another name, for example eth1' };
-    if (kernelNames.includes(name)) return { rule: `Linux reserves ${name}. Choose another name, for example eth1` };
-    if (/^[A-Za-z][\w.-]{0,14}$/u.test(name)) return name;
-    const rule = 'an interface name must have 1–15 characters (letters, digits, _ . -) and start with a letter';
-    return { rule: `${rule}, for example eth1` };
-  });
+export const interfaceName = parsedBy((name) => {
+  if (name === 'mgmt0') return { rule: 'mgmt0 is the management interface. Choose another name, for example eth1' };
+  if (kernelNames.includes(name)) return { rule: `Linux reserves ${name}. Choose another name, for example eth1` };
+  if (/^[A-Za-z][\w.-]{0,14}$/u.test(name)) return name;
+  const rule = 'an interface name must have 1–15 characters (letters, digits, _ . -) and start with a letter';
+  return { rule: `${rule}, for example eth1` };
+});
+
+const nicExample = '{network: dmz, address: 192.168.1.1/24}';
+
+const addressField = listOrNull(parsedBy(parseInterfaceAddress), '[192.168.1.1/24, "fd00::1/64"]').optional(
+  'IPv4 or IPv6, such as 192.168.1.1/24; default none',
+);
+
+/** Another name for `address`. Its errors use that name. */
+const addressesField: typeof addressField = {
+  ...addressField,
+  read: (input) =>
+    addressField.read(input.with({ variable: input.context.variable.replace(/addresses$/u, 'address') })),
+};
+
+const nicFields = {
+  network: parsedBy(parseNetwork, textOrNumberSchema).required('NICs with the same network name reach each other'),
+  address: addressField,
+  addresses: addressesField,
+  name: interfaceName.optional('interface name in the guest'),
+  mac: parsedBy(parseMac, textOrNumberSchema).optional('default: derived from the lab, the node and the network'),
+};
+
+/** A plain name is a NIC without an address on that network. */
+const nic = mapping(
+  { fields: nicFields, example: nicExample, shorthand: 'network' },
+  ({ address = [], addresses = [], network, ...rest }, fields): DeclaredNic => ({
+    spec: withoutUnset({ network, addresses: [...address, ...addresses], ...rest }),
+    at: {
+      address: fields.inputOf(fields.has('address') ? 'address' : 'addresses').at,
+      name: fields.inputOf('name').at,
+      mac: fields.inputOf('mac').at,
+    },
+  }),
+);
+
+export const nics = new ValueType<readonly DeclaredNic[]>(
+  () => oneOrMany(nic.schema(), nicsLimit),
+  (input) => {
+    const count = input.node.kind === 'list' ? input.node.items.length : 1;
+    if (count <= nicsLimit) return readList(input, nic.read, { example: `[${nicExample}]` });
+    return input.reject('bad_nic', { shown: `${count} NICs`, rule: `a node can have at most ${nicsLimit} added NICs` });
+  },
+);
+
+/** The inverse of the reader. */
+export function writeNic({ addresses, ...rest }: NicSpec): object {
+  return addresses.length === 0 ? rest : { ...rest, address: addresses };
 }
 
-/** With a node name of 63 characters, the full name still fits the 253 characters of DNS. */
-/** An empty value removes an inherited domain. */
-export function readDomain(node: YamlNode, context: ReadContext): string | null | undefined {
-  const scalar = readScalar(node, context, 'a domain, for example lab.test');
-  if (scalar === undefined) return undefined;
-  if (isNull(scalar) || scalar.text === '') return null;
-  const domain = scalar.text.toLowerCase().replaceAll(/^\.|\.$/gu, '');
-  if (domainPattern.test(domain)) return domain;
-  const rule = 'expected a DNS domain of at most 189 characters with a letter in its last label, for example lab.test';
-  context.report(failure('bad_domain', { ...locateValue(node, context), rule }));
-  return undefined;
+export interface DeclaredAddress {
+  /** In canonical CIDR notation. */
+  readonly cidr: string;
+  readonly at: Position;
 }
+
+export const serverAddressesExample = "[203.0.113.11, '2001:db8::11']";
+
+/** Commas or spaces separate several addresses. Takes the text as written: YAML 1.1 reads 2001:0:0:0:0:0:0:1 as a number. */
+const serverAddressItem = scalar('an IPv4 or IPv6 address, in quotes if it ends with a colon').refine((text, input) => {
+  const addresses: DeclaredAddress[] = [];
+  for (const word of text.match(/[^\s,]+/gu) ?? []) {
+    const cidr = parseServerAddress(word);
+    if (typeof cidr !== 'string') return input.reject('bad_nic', cidr);
+    addresses.push({ cidr, at: input.at });
+  }
+  return addresses;
+});
+
+/** An empty value removes inherited addresses. validate-nics.ts checks that the addresses are unique. */
+export const serverAddresses = listOrNull(serverAddressItem, serverAddressesExample).refine(
+  (items): readonly DeclaredAddress[] => items.flat(),
+);
+
+const domainText = scalar('a domain, for example lab.test', () => textSchema().nullable());
+
+/** An empty value removes an inherited domain. */
+export const domain = domainText.refine((text, input) => {
+  if (isNull(input.node) || text === '') return null;
+  const name = text.toLowerCase().replaceAll(/^\.|\.$/gu, '');
+  // With a node name of 63 characters, the full name still fits the 253 characters of DNS.
+  const rule = 'expected a DNS domain of at most 189 characters with a letter in its last label, for example lab.test';
+  return domainPattern.test(name) ? name : input.reject('bad_domain', { rule });
+});

@@ -1,10 +1,10 @@
-// Reads the `args`, `galaxy` and `extra_vars` of a playbook step. They go to Ansible, which evaluates their Jinja.
-import { failure } from '../errors/result.ts';
+// The `args`, `galaxy` and `extra_vars` of a playbook step. They go to Ansible, which evaluates their Jinja.
+import * as z from 'zod';
 import type { ExtraVars } from '../provision/model.ts';
 import { setsLimit } from '../ansible/playbook-arguments.ts';
-import { readLiteral, refuse } from './step-options.ts';
-import { locateValue, type ReadContext, readList } from './value-readers.ts';
-import { classifyScalar, hasCustomTag, isNull, mergedEntries, type YamlNode, type YamlScalar } from './yaml-tree.ts';
+import { refuse, templateText, wordsOrList } from './step-options.ts';
+import { type Input, type Invalid, ValueType } from './value-type.ts';
+import { classifyScalar, hasCustomTag, mergedEntries, type YamlNode, type YamlScalar } from './yaml-tree.ts';
 
 /** Stands for `extra_vars` in a saved manifest. */
 export const unsavedExtraVars = '(not saved)';
@@ -12,44 +12,32 @@ export const unsavedExtraVars = '(not saved)';
 /** The control node receives the variables in one environment variable, which Linux limits to 128 KiB. */
 const maxExtraVarsLength = { host: 1_000_000, control: 30_000 } as const;
 
-export function readPlaybookArguments(node: YamlNode, context: ReadContext): readonly string[] | undefined {
-  const words = readArgumentList(node, context, '[--tags, web]');
-  if (words === undefined) return undefined;
-  if (setsLimit(words)) refuse(node, context, 'Paddock sets --limit itself; select the nodes with hosts');
-  else if (words.includes('--')) refuse(node, context, 'remove --, because Paddock adds options after these');
-  else return words;
-  return undefined;
-}
+export const playbookArguments = argumentList('[--tags, web]').refine((words, input) => {
+  if (setsLimit(words)) return refuse(input, 'Paddock sets --limit itself; select the nodes with hosts');
+  return words.includes('--') ? refuse(input, 'remove --, because Paddock adds options after these') : words;
+});
 
-export function readGalaxyArguments(node: YamlNode, context: ReadContext): readonly string[] | undefined {
-  const words = readArgumentList(node, context, '[install, -r, requirements.yml]');
+export const galaxyArguments = argumentList('[install, -r, requirements.yml]').refine((words, input) => {
   // Options such as -v may precede the subcommand.
-  if (words === undefined || /^(?:install|role|collection)$/u.test(words.find((word) => !word.startsWith('-')) ?? ''))
-    return words;
-  refuse(node, context, 'expected the arguments of ansible-galaxy, for example install -r requirements.yml');
-  return undefined;
-}
+  if (/^(?:install|role|collection)$/u.test(words.find((word) => !word.startsWith('-')) ?? '')) return words;
+  return refuse(input, 'expected the arguments of ansible-galaxy, for example install -r requirements.yml');
+});
 
-/** Returns words, also for a string. */
-function readArgumentList(node: YamlNode, outer: ReadContext, example: string): readonly string[] | undefined {
-  const context = { ...outer, notify: () => undefined };
-  return node.kind === 'scalar' && !isNull(node)
-    ? readWords(node, context)
-    : readList(node, context, { example, item: readLiteral });
+/** Gives words, also for a string. */
+function argumentList(example: string): ValueType<readonly string[]> {
+  return wordsOrList(templateText.refine(splitWords), templateText.list({ example }));
 }
 
 /** Removes quotes and backslashes as a POSIX shell does. No other character is special. */
-function readWords(node: YamlNode, context: ReadContext): readonly string[] | undefined {
-  const text = readLiteral(node, context);
-  if (text === undefined) return undefined;
+function splitWords(text: string, input: Input): readonly string[] | Invalid {
   const words: string[] = [];
   let word: string | null = null;
   const parts = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^ \t\r\n'"\\]+)|(['"\\])|[ \t\r\n]+/gsu;
   for (const [, single, double, escaped, plain, unmatched] of text.matchAll(parts)) {
     if (unmatched !== undefined) {
       const problem = `a string is split into words as in a shell, but has an unmatched ${unmatched}`;
-      refuse(node, context, `${problem}; quote it, or write a list`);
-      return undefined;
+
+      return refuse(input, `${problem}; quote it, or write a list`);
     }
     if (escaped === '\n') continue;
     const part = single ?? double?.replaceAll(/\\(?:\n|([$`"\\]))/gu, '$1') ?? escaped ?? plain;
@@ -59,25 +47,29 @@ function readWords(node: YamlNode, context: ReadContext): readonly string[] | un
   return word === null ? words : [...words, word];
 }
 
-/** Returns undefined for an empty mapping, or after reporting an error. No error shows a value. */
-export function readExtraVars(node: YamlNode, context: ReadContext, runOn: 'host' | 'control'): ExtraVars | undefined {
-  const about = { ...locateValue(node, context), shown: '…' };
+/** An empty mapping gives undefined. No error shows a value. */
+export function extraVars(runOn: 'host' | 'control'): ValueType<ExtraVars | undefined> {
+  return new ValueType(
+    () => z.record(z.string(), z.unknown()),
+    (input) => readExtraVars(input, maxExtraVarsLength[runOn]),
+  );
+}
+
+function readExtraVars(input: Input, limit: number): ExtraVars | undefined | Invalid {
+  const { node } = input;
   if (node.kind === 'scalar' && node.text === unsavedExtraVars) return { names: [], yaml: null };
   if (node.kind !== 'map' || hasCustomTag(node)) {
     const expected = 'a mapping, for example { port: 8080 }. For a file, use args: [--extra-vars, "@vars.yml"]';
-    context.report(failure('wrong_type', { ...about, expected }));
-    return undefined;
+    return input.reject('wrong_type', { shown: '…', expected });
   }
-  const names = [...mergedEntries(node, { ...context, keys: 'strict' }).keys()];
+  const names = [...mergedEntries(node, { ...input.context, keys: 'strict' }).keys()];
   if (names.length === 0) return undefined;
-  const limit = maxExtraVarsLength[runOn];
   let yaml = '---';
   for (const part of blockYaml(node, '')) {
     yaml += part;
     if (yaml.length <= limit) continue;
     const rule = `has more than ${limit} characters; move the variables to a file, and use args: [--extra-vars, "@vars.yml"]`;
-    context.report(failure('bad_step', { ...about, rule }));
-    return undefined;
+    return input.reject('bad_step', { shown: '…', rule });
   }
   return { names, yaml: `${yaml}\n` };
 }

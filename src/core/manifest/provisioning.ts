@@ -15,6 +15,7 @@ import type {
 import type { HostVariables } from './hosts.ts';
 import type { ResolvedLab } from './model.ts';
 import { unsavedExtraVars } from './playbook-readers.ts';
+import { unlessEmpty, withoutUnset } from './value-type.ts';
 
 type Report = (failure: Failure) => void;
 
@@ -61,9 +62,9 @@ export function resolveEnvironment(vars: HostVariables): { readonly env?: StepEn
 
 /** Returns null if the node has no settings. */
 export function resolveSettings(subject: NodeName, vars: HostVariables, report: Report): GuestSettings | null {
-  const proxy = vars.get('vm_proxy')?.value ?? '';
-  const caCerts = vars.get('vm_ca_certs')?.value ?? [];
-  const dns = vars.get('vm_dns')?.value ?? [];
+  const proxy = unlessEmpty(vars.get('vm_proxy')?.value);
+  const caCerts = unlessEmpty(vars.get('vm_ca_certs')?.value);
+  const dns = unlessEmpty(vars.get('vm_dns')?.value);
   const timezone = vars.get('vm_timezone')?.value;
   const mtu = vars.get('vm_mtu');
   if (mtu?.value !== undefined && mtu.value > bridgeMtu && vars.get('vm_network')?.value === 'bridge') {
@@ -72,13 +73,7 @@ export function resolveSettings(subject: NodeName, vars: HostVariables, report: 
       failure('out_of_range', { at: mtu.at, shown: mtu.shown, subject, variable: 'vm_mtu', rule, example: '1500' }),
     );
   }
-  const settings = {
-    ...(proxy !== '' && { proxy }),
-    ...(caCerts.length > 0 && { caCerts }),
-    ...(dns.length > 0 && { dns }),
-    ...(timezone !== undefined && { timezone }),
-    ...(mtu?.value !== undefined && { mtu: mtu.value }),
-  };
+  const settings = withoutUnset({ proxy, caCerts, dns, timezone, mtu: mtu?.value });
   return Object.keys(settings).length === 0 ? null : settings;
 }
 
@@ -120,10 +115,6 @@ function writeStep(step: ResolvedStep, locate: Locate): object {
 
 function writeCopyOptions({ exclude, fileMode, owner }: CopyOptions): object {
   return withoutUnset({ exclude, mode: fileMode?.toString(8).padStart(4, '0'), owner });
-}
-
-function withoutUnset(fields: object): object {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
 }
 
 export function writeEnvironment(env: StepEnvironment, locate: Locate): object {

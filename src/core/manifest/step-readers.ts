@@ -1,57 +1,85 @@
-// Reads `vm_provision` and `vm_env`. Each reader returns undefined after reporting an error.
-import { failure } from '../errors/result.ts';
+// The value type of `vm_provision`: steps, and blocks of steps.
 import {
-  type CopyOptions,
   type HostTerm,
-  parseTimeout,
-  type SecretSource,
   isBuiltInStep,
   type StepAction,
   type StepDefinition,
   type StepEnvironment,
 } from '../provision/model.ts';
-import { readExtraVars, readGalaxyArguments, readPlaybookArguments } from './playbook-readers.ts';
-import { readArguments, readExclusions, readHosts, readLiteral, readMode, readOwner, refuse } from './step-options.ts';
+import { extraVars, galaxyArguments, playbookArguments } from './playbook-readers.ts';
 import {
-  childContext,
-  locateValue,
-  readBoolean,
-  readChoice,
-  type ReadContext,
-  readFields,
-  readInteger,
+  command,
+  environment,
+  exclusions,
+  fileMode,
+  hosts,
+  literal,
+  owner,
+  path,
+  refuse,
+  shellArguments,
+  timeout,
+} from './step-options.ts';
+import { boolean, choice, flag, integer, scalar } from './value-readers.ts';
+import {
+  type Fields,
+  type Input,
+  invalid,
+  type Invalid,
+  oneOrMany,
   readList,
-  readScalar,
-} from './value-readers.ts';
-import { hasCustomTag, isNull, mergedEntries, type YamlNode } from './yaml-tree.ts';
+  unlessEmpty,
+  unreadMapping,
+  ValueType,
+  withoutUnset,
+} from './value-type.ts';
+import { isNull, mergedEntries } from './yaml-tree.ts';
+
+const stepName = scalar('a name', literal.schema).refine((written, input) => {
+  const name = written.trim();
+  if (isBuiltInStep(name)) return refuse(input, 'this is the name of a built-in step; choose another');
+  if (/^[^\p{Cc}\p{Cs}-][^\p{Cc}\p{Cs}]{0,79}$/u.test(name) && !isNull(input.node)) return name;
+  return refuse(input, 'a name has 1 to 80 characters on one line, and does not start with a hyphen');
+});
+
+const stepFields = {
+  name: stepName.required('unique; identifies the step'),
+  hosts: hosts.optional('groups or nodes, also with :! and :&; default all'),
+  run: command.optional('shell commands'),
+  script: path.optional('script file, relative to the manifest'),
+  copy: path.optional('file or directory; a trailing slash copies the contents'),
+  to: path.optional('destination of copy'),
+  wait: command.optional('shell command to repeat until it succeeds'),
+  playbook: path.optional('Ansible playbook, relative to the manifest'),
+  run_on: choice(['host', 'control']).optional('where the playbook runs; default host'),
+  inputs: path
+    .list({ example: '[roles, files]' })
+    .optional('files and directories that the playbook reads, for up --cache'),
+  args: shellArguments.optional('arguments of run, script or ansible-playbook: a list, or shell words in one string'),
+  extra_vars: extraVars('host').optional('variables for the playbook, passed as --extra-vars'),
+  localhost: boolean.optional("also run the playbook's plays for localhost; default true"),
+  galaxy: galaxyArguments.optional('arguments of ansible-galaxy, which runs before the playbook'),
+  login: boolean.optional('run in a Bash login shell; default false'),
+  exclude: exclusions.optional('files that copy leaves out, as in .gitignore'),
+  mode: fileMode.optional('octal mode of the copied files'),
+  owner: owner.optional('user or user:group of the copied files'),
+  sudo: boolean.optional(),
+  become: boolean.optional('another name for sudo'),
+  env: environment.optional(),
+  timeout: timeout('bad_step').optional('such as 90s or 10m; default 1h, or 5m for wait'),
+  retries: integer({ min: 0, max: 100, example: '3' }).optional(),
+  reboot: boolean.optional('reboot after success; default false'),
+  rerun: choice(['never', 'changed', 'always']).optional('default never'),
+  serial: boolean.optional('run on one node at a time, in manifest order; default false'),
+  manual: flag.optional('run only with provision --step; default false'),
+};
+
+type StepFields = Fields<typeof stepFields>;
 
 const kinds = ['run', 'script', 'copy', 'wait', 'playbook'] as const;
-const options = [
-  'name',
-  'hosts',
-  'to',
-  'run_on',
-  'inputs',
-  'args',
-  'extra_vars',
-  'localhost',
-  'galaxy',
-  'login',
-  'exclude',
-  'mode',
-  'owner',
-  'sudo',
-  'become',
-  'env',
-  'timeout',
-  'retries',
-  'reboot',
-  'rerun',
-  'serial',
-  'manual',
-] as const;
+
 /** The options that only some kinds of step have. */
-const restrictedOptions: readonly (readonly [keyof Fields, readonly StepAction['kind'][], string])[] = [
+const restrictedOptions: readonly (readonly [keyof typeof stepFields, readonly StepAction['kind'][], string])[] = [
   ['run_on', ['playbook'], 'only a playbook has run_on; use hosts to select nodes'],
   ['inputs', ['playbook'], 'only a playbook has inputs'],
   ['extra_vars', ['playbook'], 'only a playbook has extra_vars; use env to set variables'],
@@ -63,17 +91,26 @@ const restrictedOptions: readonly (readonly [keyof Fields, readonly StepAction['
   ['mode', ['copy'], 'only a copy has mode'],
   ['owner', ['copy'], 'only a copy has owner; use sudo to run a step as root'],
 ];
-const stepExample = '{ name: packages, run: apt-get update, sudo: true }';
-/** A block's name is only a comment. */
-const blockFields = ['steps', 'name', 'hosts', 'sudo', 'become', 'login', 'env', 'serial'] as const;
-const blockExample = `{ hosts: workers, serial: true, steps: [${stepExample}] }`;
-const defaultTimeoutSeconds = { wait: 300, other: 3600 } as const;
-export const retryRange = { min: 0, max: 100, example: '3' } as const;
-export const rerunChoices = ['never', 'changed', 'always'] as const;
-const variableNamePattern = /^[A-Za-z_]\w*$/u;
 
-type Fields = Partial<Record<(typeof kinds)[number] | (typeof options)[number], YamlNode>>;
-type Reader<T> = (node: YamlNode, context: ReadContext) => T | undefined;
+const defaultTimeoutSeconds = { wait: 300, other: 3600 } as const;
+const stepExample = '{ name: packages, run: apt-get update, sudo: true }';
+const stepListRules = { example: `[${stepExample}]` };
+const stepMapping = unreadMapping({ fields: stepFields, example: stepExample, listFirst: kinds });
+
+/** `readBlock` reads `steps` with the block's defaults, and never reads `name`. */
+const blockFields = {
+  steps: stepMapping.list(stepListRules).required('steps that take the other options of this block as their defaults'),
+  hosts: stepFields.hosts,
+  sudo: stepFields.sudo,
+  become: stepFields.become,
+  login: stepFields.login,
+  env: stepFields.env,
+  name: literal.optional('only a comment'),
+  serial: boolean.optional('each node finishes all steps before the next node begins; default false'),
+};
+
+const blockExample = `{ hosts: workers, serial: true, steps: [${stepExample}] }`;
+const blockMapping = unreadMapping({ fields: blockFields, example: blockExample, listFirst: ['steps', 'name'] });
 
 /** The options of a block, which are the defaults of its steps. */
 interface Block {
@@ -85,110 +122,85 @@ interface Block {
 }
 
 /** Replaces each block with its steps. */
-export function readSteps(node: YamlNode, context: ReadContext): readonly StepDefinition[] | undefined {
-  const names = new Set<string>();
-  const readUnique = (each: YamlNode, itemContext: ReadContext, block: Block): StepDefinition | undefined => {
-    const step = readStep(each, itemContext, block);
-    if (step === undefined) return undefined;
-    if (names.has(step.name)) {
-      refuse(each, itemContext, `another step is named ${step.name}; rename one`);
-      return undefined;
-    }
-    names.add(step.name);
-    return step;
-  };
-  const item: Reader<StepDefinition | readonly StepDefinition[]> = (each, itemContext) =>
-    isBlock(each, itemContext) ? readBlock(each, itemContext, readUnique) : readUnique(each, itemContext, {});
-  return readList(node, context, { example: `[${stepExample}]`, item })?.flat();
-}
+export const steps = new ValueType<readonly StepDefinition[]>(
+  () => oneOrMany(stepMapping.schema().or(blockMapping.schema())),
+  (input) => {
+    const names = new Set<string>();
+    const readItem = (item: Input): StepDefinition | readonly StepDefinition[] | Invalid =>
+      isBlock(item) ? readBlock(item, names) : readStep(item, {}, names);
+    const items = readList(input, readItem, stepListRules);
+    return items === invalid ? invalid : items.flat();
+  },
+);
 
-function isBlock(node: YamlNode, { locate }: ReadContext): boolean {
-  // `readFields` reports the invalid keys.
+function isBlock({ node, context: { locate } }: Input): boolean {
+  // The mapping's reader reports the invalid keys.
   return node.kind === 'map' && mergedEntries(node, { locate, report: () => undefined, keys: 'strict' }).has('steps');
 }
 
-function readBlock(
-  node: YamlNode,
-  context: ReadContext,
-  readMember: (node: YamlNode, context: ReadContext, block: Block) => StepDefinition | undefined,
-): readonly StepDefinition[] | undefined {
-  const fields = readFields(node, context, { fields: blockFields, required: ['steps'], example: blockExample });
-  if (fields?.steps === undefined) return undefined;
-  const read = <T>(field: (typeof blockFields)[number], reader: Reader<T>): T | undefined =>
-    fields[field] && reader(fields[field], childContext(context, `.${field}`));
+function readBlock(input: Input, names: Set<string>): readonly StepDefinition[] | Invalid {
+  const fields = blockMapping.read(input);
+  if (fields === invalid) return invalid;
   const block = {
-    hosts: read('hosts', readHosts),
-    sudo: readSudo(node, context, [read('sudo', readBoolean), read('become', readBoolean)]),
-    login: read('login', readBoolean),
-    env: read('env', readEnvironment),
-    serial: read('serial', readBoolean),
+    hosts: fields.get('hosts'),
+    sudo: mergeSudo(fields.input, fields.get('sudo'), fields.get('become')),
+    login: fields.get('login'),
+    env: fields.get('env'),
+    serial: fields.get('serial'),
   };
-  const item: Reader<StepDefinition> = (each, itemContext) => {
-    if (!isBlock(each, itemContext)) return readMember(each, itemContext, block);
-    refuse(each, itemContext, 'a block cannot contain a block; move its steps into the outer block');
-    return undefined;
-  };
-  const steps = read('steps', (value, own) => readList(value, own, { example: `[${stepExample}]`, item }));
-  const [first, second] = steps ?? [];
-  if (block.serial !== true || first === undefined || second === undefined) return steps;
-  return steps?.map((step) => ({ ...step, serialBlock: first.name }));
+  const readMember = (item: Input): StepDefinition | Invalid =>
+    isBlock(item)
+      ? refuse(item, 'a block cannot contain a block; move its steps into the outer block')
+      : readStep(item, block, names);
+  const members = readList(fields.inputOf('steps'), readMember, stepListRules);
+  if (members === invalid) return invalid;
+  const [first, second] = members;
+  if (block.serial !== true || first === undefined || second === undefined) return members;
+  return members.map((step) => ({ ...step, serialBlock: first.name }));
 }
 
-function readSudo(
-  node: YamlNode,
-  context: ReadContext,
-  [sudo, become]: readonly (boolean | undefined)[],
-): boolean | undefined {
+function mergeSudo(input: Input, sudo: boolean | undefined, become: boolean | undefined): boolean | undefined {
   if (sudo !== undefined && become !== undefined && sudo !== become)
-    refuse(node, context, 'sudo and become are the same option, but their values differ; remove one');
+    refuse(input, 'sudo and become are the same option, but their values differ; remove one');
   return sudo ?? become;
 }
 
-function readStep(node: YamlNode, outer: ReadContext, block: Block): StepDefinition | undefined {
-  const allowed = { fields: [...kinds, ...options], required: ['name'], example: stepExample } as const;
-  const fields = readFields(node, outer, allowed);
-  if (fields === undefined) return undefined;
-  const errors = { count: 0 };
-  const context: ReadContext = {
-    ...outer,
-    report(error) {
-      errors.count += 1;
-      outer.report(error);
-    },
-  };
-  const read = <T>(field: keyof Fields, reader: Reader<T>): T | undefined => {
-    const value = fields[field];
-    return value === undefined ? undefined : reader(value, childContext(context, `.${field}`));
-  };
-  const at = context.locate(node.offset);
-  const name = read('name', readStepName);
-  const action = readAction(node, fields, context);
-  const inputs = read('inputs', (value, own) => readList(value, own, { example: '[roles, files]', item: readPath }));
-  const args = read('args', fields.playbook === undefined ? readArguments : readPlaybookArguments);
-  const sudo = readSudo(node, context, [read('sudo', readBoolean), read('become', readBoolean)]) ?? block.sudo;
+/** Adds the step's name to `names`, the names of the earlier steps. */
+function readStep(input: Input, block: Block, names: Set<string>): StepDefinition | Invalid {
+  const fields = stepMapping.read(input);
+  if (fields === invalid) return invalid;
+  const at = input.at;
+  const name = fields.get('name');
+  const action = readAction(fields);
+  const inputs = fields.get('inputs');
+  const args = fields.get('args', (fields.has('playbook') ? playbookArguments : shellArguments).read);
+  const sudo = mergeSudo(fields.input, fields.get('sudo'), fields.get('become')) ?? block.sudo;
   const isCopy = action?.kind === 'copy';
-  const login = read('login', readBoolean) ?? (!isCopy && action?.kind !== 'playbook' && block.login);
-  const serial = read('serial', readBoolean) ?? block.serial;
+  const login = fields.get('login') ?? (!isCopy && action?.kind !== 'playbook' && block.login);
+  const serial = fields.get('serial') ?? block.serial;
   if (block.serial === true && serial === false)
-    refuse(node, context, 'all steps of a serial block are serial; move this step out of the block');
-  const step = {
-    hosts: read('hosts', readHosts) ?? block.hosts ?? [{ name: 'all', operator: '' as const, at }],
+    refuse(fields.input, 'all steps of a serial block are serial; move this step out of the block');
+  const options = withoutUnset({
+    hosts: fields.get('hosts') ?? block.hosts ?? [{ name: 'all', operator: '' as const, at }],
     sudo: sudo ?? (isCopy && (isSystemPath(action.to) || action.owner !== undefined)),
     // A copy reads no variables.
-    env: { ...(!isCopy && block.env), ...read('env', readEnvironment) },
-    timeoutSeconds: read('timeout', readTimeout) ?? defaultTimeoutSeconds[action?.kind === 'wait' ? 'wait' : 'other'],
-    retries: read('retries', (value, own) => readInteger(value, own, retryRange)) ?? 0,
-    reboot: read('reboot', readBoolean) ?? false,
-    rerun: read('rerun', (value, own) => readChoice(value, own, rerunChoices)) ?? 'never',
-    ...(inputs !== undefined && { inputs }),
-    ...(args !== undefined && args.length > 0 && { args }),
-    ...(login === true && { login: true as const }),
-    ...(serial === true && { serial: true as const }),
-    ...(read('manual', readBoolean) === true && { manual: true as const }),
-  };
-  if (step.manual === true && step.rerun !== 'never')
-    refuse(node, context, 'a manual step runs only with provision --step; remove rerun or manual');
-  return errors.count > 0 || name === undefined || action === undefined ? undefined : { name, action, ...step, at };
+    env: { ...(!isCopy && block.env), ...fields.get('env') },
+    timeoutSeconds: fields.get('timeout') ?? defaultTimeoutSeconds[action?.kind === 'wait' ? 'wait' : 'other'],
+    retries: fields.get('retries') ?? 0,
+    reboot: fields.get('reboot') ?? false,
+    rerun: fields.get('rerun') ?? 'never',
+    inputs,
+    args: unlessEmpty(args),
+    login: login || undefined,
+    serial: serial || undefined,
+    manual: fields.get('manual'),
+  });
+  if (options.manual && options.rerun !== 'never')
+    refuse(fields.input, 'a manual step runs only with provision --step; remove rerun or manual');
+  if (fields.hasErrors || name === undefined || action === undefined) return invalid;
+  if (names.has(name)) return refuse(input, `another step is named ${name}; rename one`);
+  names.add(name);
+  return { name, action, ...options, at };
 }
 
 /** A copy to such a path needs root. */
@@ -196,143 +208,50 @@ export function isSystemPath(path: string): boolean {
   return path.startsWith('/') && !/^\/(?:home|tmp)(?:\/|$)/u.test(path);
 }
 
-function readAction(node: YamlNode, fields: Fields, context: ReadContext): StepAction | undefined {
-  const [kind, ...others] = kinds.filter((each) => fields[each] !== undefined);
-  const value = kind === undefined ? undefined : fields[kind];
-  if (kind === undefined || value === undefined || others.length > 0) {
-    refuse(node, context, `a step needs exactly one of ${kinds.join(', ')}`);
-    return undefined;
+/** Returns undefined after reporting an error. */
+function readAction(fields: StepFields): StepAction | undefined {
+  const kind = readKind(fields);
+  if (kind === invalid) return undefined;
+  const value = fields.get(kind);
+  if (value === undefined) return undefined;
+  switch (kind) {
+    case 'run':
+    case 'wait':
+      return { kind, command: value };
+    case 'script':
+      return { kind, path: value };
+    case 'copy':
+      return readCopy(value, fields);
+    case 'playbook':
+      return readPlaybook(value, fields);
   }
-  if ((kind === 'copy') !== (fields.to !== undefined)) {
-    refuse(node, context, 'copy and to belong together, for example { copy: conf/, to: /etc/app }');
-    return undefined;
-  }
-  for (const [option, allowedKinds, rule] of restrictedOptions) {
-    if (fields[option] === undefined || allowedKinds.includes(kind)) continue;
-    refuse(node, context, rule);
-    return undefined;
-  }
-  const own = childContext(context, `.${kind}`);
-  if (kind === 'run' || kind === 'wait') {
-    const command = readCommand(value, own);
-    return command === undefined ? undefined : { kind, command };
-  }
-  const path = readPath(value, own);
-  if (path === undefined) return undefined;
-  if (fields.to !== undefined) {
-    const to = readPath(fields.to, childContext(context, '.to'));
-    return to === undefined ? undefined : { kind: 'copy', path, to, ...readCopyOptions(fields, context) };
-  }
-  if (kind === 'script') return { kind, path };
-  return readPlaybook(path, fields, context);
 }
 
-function readPlaybook(path: string, fields: Fields, context: ReadContext): StepAction {
-  const chosen = fields.run_on && readChoice(fields.run_on, childContext(context, '.run_on'), ['host', 'control']);
-  const runOn = chosen ?? 'host';
-  const extraVars = fields.extra_vars && readExtraVars(fields.extra_vars, childContext(context, '.extra_vars'), runOn);
-  const localhost = fields.localhost && readBoolean(fields.localhost, childContext(context, '.localhost'));
-  const galaxy = fields.galaxy && readGalaxyArguments(fields.galaxy, childContext(context, '.galaxy'));
-  return {
-    kind: 'playbook',
-    path,
-    runOn,
-    ...(extraVars && { extraVars }),
-    ...(localhost === false && { skipsLocalhost: true }),
-    ...(galaxy && { galaxy }),
-  };
+function readKind(fields: StepFields): StepAction['kind'] | Invalid {
+  const [kind, ...others] = kinds.filter((each) => fields.has(each));
+  if (kind === undefined || others.length > 0)
+    return refuse(fields.input, `a step needs exactly one of ${kinds.join(', ')}`);
+  if ((kind === 'copy') !== fields.has('to'))
+    return refuse(fields.input, 'copy and to belong together, for example { copy: conf/, to: /etc/app }');
+  for (const [option, allowedKinds, rule] of restrictedOptions)
+    if (fields.has(option) && !allowedKinds.includes(kind)) return refuse(fields.input, rule);
+  return kind;
 }
 
-function readCopyOptions(fields: Fields, context: ReadContext): CopyOptions {
-  const exclude = fields.exclude && readExclusions(fields.exclude, childContext(context, '.exclude'));
-  const fileMode = fields.mode && readMode(fields.mode, childContext(context, '.mode'));
-  const owner = fields.owner && readOwner(fields.owner, childContext(context, '.owner'));
-  return {
-    ...(exclude !== undefined && exclude.length > 0 && { exclude }),
-    ...(fileMode !== undefined && { fileMode }),
-    ...(owner !== undefined && { owner }),
-  };
+function readCopy(source: string, fields: StepFields): StepAction | undefined {
+  const to = fields.get('to');
+  if (to === undefined) return undefined;
+  const exclude = unlessEmpty(fields.get('exclude'));
+  const options = withoutUnset({ exclude, fileMode: fields.get('mode'), owner: fields.get('owner') });
+  return { kind: 'copy', path: source, to, ...options };
 }
 
-function readCommand(node: YamlNode, context: ReadContext): string | undefined {
-  const text = readLiteral(node, context);
-  if (text?.trim() !== '' && !isNull(node)) return text;
-  refuse(node, context, 'expected a shell command');
-  return undefined;
-}
-
-/** Keeps a trailing slash, which selects the contents of a directory. */
-export function readPath(node: YamlNode, context: ReadContext): string | undefined {
-  const text = readLiteral(node, context);
-  if (text === undefined || !(isNull(node) || text === '' || /\p{Cc}|^~[^/]/u.test(text))) return text;
-  const rule = 'expected a path such as /srv/app, conf/app or ~/app, without control characters';
-  context.report(failure('bad_path', { ...locateValue(node, context), rule }));
-  return undefined;
-}
-
-function readStepName(node: YamlNode, context: ReadContext): string | undefined {
-  const name = readScalar(node, context, 'a name')?.text.trim();
-  if (name !== undefined && isBuiltInStep(name)) {
-    refuse(node, context, 'this is the name of a built-in step; choose another');
-    return undefined;
-  }
-  if (name === undefined || (/^[^\p{Cc}\p{Cs}-][^\p{Cc}\p{Cs}]{0,79}$/u.test(name) && !isNull(node))) return name;
-  refuse(node, context, 'a name has 1 to 80 characters on one line, and does not start with a hyphen');
-  return undefined;
-}
-
-/** Returns seconds. */
-export function readTimeout(
-  node: YamlNode,
-  context: ReadContext,
-  reason: 'bad_step' | 'bad_setting' = 'bad_step',
-): number | undefined {
-  const text = readScalar(node, context, 'a time, for example 10m')?.text;
-  if (text === undefined) return undefined;
-  const seconds = parseTimeout(text);
-  if (seconds !== null) return seconds;
-  const rule = 'expected 1s to 24h, for example 90s, 10m or 2h';
-  context.report(failure(reason, { ...locateValue(node, context), rule }));
-  return undefined;
-}
-
-export function readEnvironment(node: YamlNode, context: ReadContext): StepEnvironment | undefined {
-  // The value is not shown, because it may be a password.
-  if (node.kind !== 'map' || hasCustomTag(node)) {
-    const about = { ...locateValue(node, context), shown: '…' };
-    context.report(failure('wrong_type', { ...about, expected: 'a mapping, for example { PGUSER: app }' }));
-    return undefined;
-  }
-  const env: [string, string | SecretSource][] = [];
-  for (const [name, { key, value }] of mergedEntries(node, { ...context, keys: 'strict' })) {
-    const own = childContext(context, `.${name}`);
-    if (!variableNamePattern.test(name)) refuse(key, own, 'a variable name has only letters, digits and _');
-    const read = value.kind === 'map' ? readSecretSource(value, own) : readLiteral(value, own);
-    if (read !== undefined) env.push([name, read]);
-    if (typeof read === 'string' && value.tag === null && expectsExpansion(name, read)) {
-      const { at, subject, variable } = locateValue(value, own);
-      const message = `${subject} ${variable}: $ is not expanded, so the step gets this text as it is. Extend ${name} in the step's command, or in a profile with login: true`;
-      own.notify({ level: 'warning', reason: 'variable_not_expanded', at, message });
-    }
-  }
-  return Object.fromEntries(env);
-}
-
-/** Other values may contain a literal `$`, as passwords do. */
-function expectsExpansion(name: string, text: string): boolean {
-  return [...text.matchAll(/\$\{?([A-Za-z_]\w*)/gu)].some(([, used]) => used === name || name.endsWith('PATH'));
-}
-
-function readSecretSource(node: YamlNode, context: ReadContext): SecretSource | undefined {
-  const example = '{ from_env: DB_PASSWORD } or { from_file: password.txt }';
-  const fields = readFields(node, context, { fields: ['from_env', 'from_file'], required: [], example });
-  if (fields === undefined) return undefined;
-  if (fields.from_file !== undefined && fields.from_env === undefined) {
-    const fromFile = readPath(fields.from_file, childContext(context, '.from_file'));
-    return fromFile === undefined ? undefined : { fromFile };
-  }
-  const name = fields.from_env?.kind === 'scalar' && fields.from_file === undefined ? fields.from_env.text : '';
-  if (variableNamePattern.test(name)) return { fromEnv: name };
-  refuse(node, context, `expected ${example}`);
-  return undefined;
+function readPlaybook(playbook: string, fields: StepFields): StepAction {
+  const runOn = fields.get('run_on') ?? 'host';
+  const options = withoutUnset({
+    extraVars: fields.get('extra_vars', extraVars(runOn).read),
+    skipsLocalhost: fields.get('localhost') === false || undefined,
+    galaxy: fields.get('galaxy'),
+  });
+  return { kind: 'playbook', path: playbook, runOn, ...options };
 }

@@ -1,46 +1,38 @@
 // The table of manifest variables. Parsing, defaults, planning, help and the JSON Schema are all derived from it.
 import { packageHosts } from '../network/package-hosts.ts';
+import { sharesLimit } from '../spec/devices.ts';
 import { nicsLimit } from '../spec/nics.ts';
 import type { NodeSpec } from '../spec/spec.ts';
 import { bytesPerUnit } from '../spec/units.ts';
-import { ansibleExample, ansibleSchema, readAnsibleOptions } from './ansible-readers.ts';
+import { ansibleExample, ansibleOptions } from './ansible-readers.ts';
+import { type ChangeClass, type Descriptor, variable } from './descriptor.ts';
+import { defaultDiskBytes, disks, diskSizeRule, disksLimit } from './device-readers.ts';
+import { image, versionPrefix } from './image-readers.ts';
+import { hostPorts, internet, internetExample } from './internet-readers.ts';
+import { domain, interfaceName, nics, serverAddresses, serverAddressesExample } from './nic-readers.ts';
+import { ports } from './port-readers.ts';
+import { mtuRange, packages, proxy, timezone } from './setting-readers.ts';
+import { shares } from './share-fields.ts';
+import { environment, path, timeout } from './step-options.ts';
+import { steps } from './step-readers.ts';
 import {
+  aliases,
   anyText,
   boolean,
-  type ChangeClass,
   choice,
-  type Descriptor,
+  extraHosts,
+  filePath,
   integer,
+  ipv4,
+  keyword,
+  nodeName,
   size,
-  valueType,
-  variable,
-} from './descriptor.ts';
-import {
-  defaultDiskBytes,
-  diskSizeRule,
-  disksLimit,
-  readDisks,
-  readPorts,
-  readShares,
-  writeDisk,
-} from './device-readers.ts';
-import { sharesLimit } from '../spec/devices.ts';
-import { internetExample, readHostPorts, readInternet } from './internet-readers.ts';
-import { nicSchema, readDomain, readInterfaceName, readNics } from './nic-readers.ts';
-import { readServerAddresses, serverAddressesExample } from './server-address-readers.ts';
-import { imageSchema, readImage, readVersionPrefix } from './image-readers.ts';
-import { readPackage, readProxy, readTimezone, mtuRange } from './setting-readers.ts';
-import { readEnvironment, readPath, readSteps, readTimeout } from './step-readers.ts';
-import {
-  readAddress,
-  readAliases,
-  readExtraHosts,
-  readFilePath,
-  readNodeName,
-  readUserName,
   type SizeRule,
-  readList,
+  textOrNumberSchema,
+  textSchema,
+  userName,
 } from './value-readers.ts';
+import { shared } from './value-type.ts';
 
 export const cpuRange = { min: 1, max: 255, example: '2' } as const;
 
@@ -56,9 +48,8 @@ export const memoryRule: SizeRule = {
 /** Lower numbers belong to system accounts, which an image or a package may already have. */
 export const ordinaryUids = { min: 1000, max: 65_533 } as const;
 
-const address = valueType(readAddress, (s) => s.address);
-const nodeName = valueType(readNodeName, (s) => s.text.regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/));
-const userName = valueType(readUserName, (s) => s.text.regex(/^[a-z_][a-z0-9_-]{0,31}$/));
+const address = ipv4.withSchema(shared(ipv4.schema));
+const manifestPath = path.withSchema(textSchema);
 // Whether 88 is valid depends on the user name, so resolve.ts checks the lower limit.
 const numericUserId = integer({
   min: 1,
@@ -66,44 +57,7 @@ const numericUserId = integer({
   rule: `must be host, 88 for the user dba, or a number from ${ordinaryUids.min} to ${ordinaryUids.max}`,
   example: '1000, or host',
 });
-const userId = valueType<number | 'host'>(
-  (node, context) =>
-    node.kind === 'scalar' && node.text.toLowerCase() === 'host' ? 'host' : numericUserId.read(node, context),
-  (s) => numericUserId.schema(s).or(s.choice(['host'])),
-);
-const image = valueType(readImage, imageSchema);
-const versionPrefix = valueType(readVersionPrefix, (s) => s.text.or(s.number));
-const disks = valueType(
-  readDisks,
-  (s) => s.oneOrMany(s.disk, disksLimit),
-  (disks) => disks.map(writeDisk),
-);
-const shares = valueType(readShares, (s) => s.oneOrMany(s.share, sharesLimit));
-const filePath = valueType(readFilePath, (s) => s.text.min(1));
-const aliases = valueType(readAliases, (s) => s.oneOrMany(s.alias));
-const extraHosts = valueType(readExtraHosts, (s) => s.oneOrMany(s.extraHost));
-const certificateFiles = valueType(
-  (node, context) => readList(node, context, { example: '[company-ca.pem]', item: readPath }),
-  (s) => s.oneOrMany(s.text),
-);
-const inventoryPaths = valueType(
-  (node, context) => readList(node, context, { example: '[inventories/production]', item: readPath }),
-  (s) => s.oneOrMany(s.text),
-);
-const nameServers = valueType(
-  (node, context) => readList(node, context, { example: '[192.0.2.53]', item: readAddress }),
-  (s) => s.oneOrMany(s.address),
-);
-const packages = valueType(
-  (node, context) => readList(node, context, { example: '[git, make]', item: readPackage }),
-  (s) => s.oneOrMany(s.text),
-  (declared) => declared.map(({ name }) => name),
-);
-const timeout = valueType(
-  (node, context) => readTimeout(node, context, 'bad_setting'),
-  (s) => s.text.or(s.number),
-);
-const ports = valueType(readPorts, (s) => s.oneOrMany(s.forward));
+const userId = numericUserId.or(keyword('host'), (input) => input.isWord(['host']));
 
 const ansibleChangeHelp =
   'the next run of Ansible uses it; no step runs again, but cached playbook steps no longer match';
@@ -330,59 +284,50 @@ export const variables = {
     change: 'record',
     changeHelp: 'up installs added names and reruns none of your steps; removing a name uninstalls nothing',
   }),
-  vm_provision: variable(
-    valueType(readSteps, (s) => s.oneOrMany(s.step)),
-    {
-      help: 'Ordered steps, each with a name and one of run, script, copy, wait and playbook, or blocks of steps. Valid only in all.vars.',
-      details: [
-        'A step can also have hosts, sudo, env, args, login, timeout, retries, reboot, serial, manual and rerun (never, changed or always). A copy needs to, and can have mode, owner and exclude.',
-        "An edit is a change to a step's command, its files or the modes that a copy sends, its destination, or its mode, owner, run_on, sudo, args, extra_vars, galaxy, localhost, login or env. The value of a secret, and the files that args names, do not count.",
-        'The names in hosts are separated by colons or commas.',
-        'Wrapping finished steps in a block is not an edit.',
-        'In a serial step, a node finishes its retries and its reboot before the next begins. A serial playbook runs once for each node.',
-        'plan lists a manual step, but does not count it as a pending change.',
-        'With login: true, run, wait and a script without #! can use the functions of the login shell. Text with #! gets only its exported variables.',
-        'A copied file goes into its destination if that is a directory or ends in a slash. It replaces an existing file by a rename where possible, so it can update a running program.',
-        "Without mode, a new file has its mode from the host, but its owner can read and write it. A replaced single file keeps its mode, plus the owner's execute bit of the source, unless an earlier run of the copy gave it that mode.",
-        'owner is user or user:group, by name or number, and a user alone implies its primary group. Directories that the step did not create keep their owners and modes.',
-        "A string in a playbook's args is split with the quotes of a shell, but is not expanded. --extra-vars there overrides extra_vars.",
-        "The lab's copy of the manifest lacks the values of extra_vars, so the step cannot run from that copy. The step's digest still covers them and the output does not mask them, so pass a password as a secret in env.",
-        'With localhost: false, a task with delegate_to: localhost still runs.',
-      ],
-      example: '[{ name: packages, run: apt-get update, sudo: true }]',
-      default: [],
-      change: 'record',
-      changeHelp: 'up runs new steps; an edited step runs again only with rerun or provision --step',
-    },
-  ),
-  vm_env: variable(
-    valueType(readEnvironment, (s) => s.environment),
-    {
-      help: "Environment variables for the node's run, script and wait steps: text, { from_env } or { from_file }. Groups and hosts are merged by name, and a step's env takes precedence.",
-      details: ['Two groups of equal rank cannot give one name different values.'],
-      example: '{ ROLE: primary }',
-      defaultHelp: 'none',
-      change: 'record',
-      changeHelp: "counts as an edit of the node's steps, which run again only with rerun or provision --step",
-    },
-  ),
-  vm_proxy: variable(
-    valueType(readProxy, (s) => s.text),
-    {
-      help: "HTTP proxy of the guest: a URL, host for this host's proxy variables, or none.",
-      details: [
-        "host also adds the host's no_proxy.",
-        "A proxy on the host's loopback interface opens its own port. The guest has it at 10.0.2.2, or with a vm_internet list at 10.0.2.4, and both addresses work.",
-        'apt gets a socks5:// proxy as socks5h://, so the proxy resolves host names.',
-        'In /etc, the variables go into environment, sudoers.d/paddock-proxy and systemd/system.conf.d/paddock-proxy.conf, or on local-mini into profile, bash.bashrc and sudoers.',
-        'The package proxy goes into /etc/apt/apt.conf.d/90paddock-proxy or /etc/dnf/dnf.conf.',
-      ],
-      example: 'http://proxy.example.com:3128',
-      defaultHelp: 'none',
-      change: 'record',
-    },
-  ),
-  vm_ca_certs: variable(certificateFiles, {
+  vm_provision: variable(steps, {
+    help: 'Ordered steps, each with a name and one of run, script, copy, wait and playbook, or blocks of steps. Valid only in all.vars.',
+    details: [
+      'A step can also have hosts, sudo, env, args, login, timeout, retries, reboot, serial, manual and rerun (never, changed or always). A copy needs to, and can have mode, owner and exclude.',
+      "An edit is a change to a step's command, its files or the modes that a copy sends, its destination, or its mode, owner, run_on, sudo, args, extra_vars, galaxy, localhost, login or env. The value of a secret, and the files that args names, do not count.",
+      'The names in hosts are separated by colons or commas.',
+      'Wrapping finished steps in a block is not an edit.',
+      'In a serial step, a node finishes its retries and its reboot before the next begins. A serial playbook runs once for each node.',
+      'plan lists a manual step, but does not count it as a pending change.',
+      'With login: true, run, wait and a script without #! can use the functions of the login shell. Text with #! gets only its exported variables.',
+      'A copied file goes into its destination if that is a directory or ends in a slash. It replaces an existing file by a rename where possible, so it can update a running program.',
+      "Without mode, a new file has its mode from the host, but its owner can read and write it. A replaced single file keeps its mode, plus the owner's execute bit of the source, unless an earlier run of the copy gave it that mode.",
+      'owner is user or user:group, by name or number, and a user alone implies its primary group. Directories that the step did not create keep their owners and modes.',
+      "A string in a playbook's args is split with the quotes of a shell, but is not expanded. --extra-vars there overrides extra_vars.",
+      "The lab's copy of the manifest lacks the values of extra_vars, so the step cannot run from that copy. The step's digest still covers them and the output does not mask them, so pass a password as a secret in env.",
+      'With localhost: false, a task with delegate_to: localhost still runs.',
+    ],
+    example: '[{ name: packages, run: apt-get update, sudo: true }]',
+    default: [],
+    change: 'record',
+    changeHelp: 'up runs new steps; an edited step runs again only with rerun or provision --step',
+  }),
+  vm_env: variable(environment, {
+    help: "Environment variables for the node's run, script and wait steps: text, { from_env } or { from_file }. Groups and hosts are merged by name, and a step's env takes precedence.",
+    details: ['Two groups of equal rank cannot give one name different values.'],
+    example: '{ ROLE: primary }',
+    defaultHelp: 'none',
+    change: 'record',
+    changeHelp: "counts as an edit of the node's steps, which run again only with rerun or provision --step",
+  }),
+  vm_proxy: variable(proxy, {
+    help: "HTTP proxy of the guest: a URL, host for this host's proxy variables, or none.",
+    details: [
+      "host also adds the host's no_proxy.",
+      "A proxy on the host's loopback interface opens its own port. The guest has it at 10.0.2.2, or with a vm_internet list at 10.0.2.4, and both addresses work.",
+      'apt gets a socks5:// proxy as socks5h://, so the proxy resolves host names.',
+      'In /etc, the variables go into environment, sudoers.d/paddock-proxy and systemd/system.conf.d/paddock-proxy.conf, or on local-mini into profile, bash.bashrc and sudoers.',
+      'The package proxy goes into /etc/apt/apt.conf.d/90paddock-proxy or /etc/dnf/dnf.conf.',
+    ],
+    example: 'http://proxy.example.com:3128',
+    defaultHelp: 'none',
+    change: 'record',
+  }),
+  vm_ca_certs: variable(manifestPath.list({ example: '[company-ca.pem]' }), {
     help: 'Files with CA certificates for the guest to trust, relative to the manifest.',
     details: [
       'A file may hold several certificates. They go into /usr/local/share/ca-certificates/paddock/ or /etc/pki/ca-trust/source/anchors/paddock.pem.',
@@ -391,7 +336,7 @@ export const variables = {
     default: [],
     change: 'record',
   }),
-  vm_dns: variable(nameServers, {
+  vm_dns: variable(address.list({ example: '[192.0.2.53]' }), {
     help: 'IPv4 addresses of the name servers of the guest.',
     details: [
       'The servers replace the one from DHCP. In /etc, they go into systemd/network/*.network.d/paddock-dns.conf, NetworkManager/conf.d/90-paddock-dns.conf or resolv.conf.',
@@ -400,18 +345,15 @@ export const variables = {
     defaultHelp: "this host's name server",
     change: 'record',
   }),
-  vm_timezone: variable(
-    valueType(readTimezone, (s) => s.text),
-    {
-      help: 'Time zone of the guest.',
-      details: [
-        "The name must exist in the guest's /usr/share/zoneinfo, or up fails and changes no setting. It goes into /etc/localtime and, on Debian and Ubuntu, /etc/timezone.",
-      ],
-      example: 'Europe/Berlin',
-      defaultHelp: 'that of the image',
-      change: 'record',
-    },
-  ),
+  vm_timezone: variable(timezone, {
+    help: 'Time zone of the guest.',
+    details: [
+      "The name must exist in the guest's /usr/share/zoneinfo, or up fails and changes no setting. It goes into /etc/localtime and, on Debian and Ubuntu, /etc/timezone.",
+    ],
+    example: 'Europe/Berlin',
+    defaultHelp: 'that of the image',
+    change: 'record',
+  }),
   vm_mtu: variable(integer(mtuRange), {
     help: `MTU of the private network interface, ${mtuRange.min}-${mtuRange.max}.`,
     details: [
@@ -422,7 +364,7 @@ export const variables = {
     defaultHelp: '1500',
     change: 'record',
   }),
-  vm_boot_timeout: variable(timeout, {
+  vm_boot_timeout: variable(timeout('bad_setting').withSchema(textOrNumberSchema), {
     help: 'Time limit for the SSH login after a boot, and again for guest setup: seconds, or a time such as 30m or 1h30m.',
     details: [
       'The maximum is 24 hours. After import or recover --adopt, the defaults apply until the next up.',
@@ -434,85 +376,67 @@ export const variables = {
     change: 'none',
     changeHelp: 'up records it without a restart, and later commands use it',
   }),
-  vm_nics: variable(
-    valueType(readNics, (s) => s.oneOrMany(nicSchema(s), nicsLimit)),
-    {
-      help: `Up to ${nicsLimit} added NICs, each with network, and optionally address (one or a list), name and mac.`,
-      example: '[{ network: dmz, address: 192.168.1.1/28, name: eth2 }]',
-      default: [],
-      change: 'restart',
-    },
-  ),
-  vm_interface: variable(
-    valueType(readInterfaceName, (s) => s.text),
-    {
-      help: 'Name of the interface that has the inventory address.',
-      example: 'eth1',
-      defaultHelp: 'the name that the image chooses',
-      change: 'restart',
-      field: 'interface',
-      omitDefault: true,
-    },
-  ),
-  vm_server_addresses: variable(
-    valueType(readServerAddresses, (s) => s.oneOrMany(s.text).nullable()),
-    {
-      help: "The IPv4 and IPv6 addresses of the node's real server. The node has them on its inventory interface, inside the lab only.",
-      details: [
-        "The first address of each family is the node's default address and the source of its traffic. Its names resolve to them in the lab.",
-        'A prefix length, as in 203.0.113.11/24, sets the netmask and adds no route.',
-        'With this variable, Ansible on the host requires vm_ansible.local_tasks.',
-      ],
-      example: serverAddressesExample,
-      default: [],
-      change: 'record',
-      changeHelp: 'up applies it without a restart; if the default route changes too, reload NODE applies both',
-    },
-  ),
-  vm_domain: variable(
-    valueType(readDomain, (s) => s.text.nullable()),
-    {
-      help: 'Domain that follows the node name in hostname -f and in the hosts files.',
-      example: 'lab.test',
-      defaultHelp: 'none',
-      change: 'record',
-    },
-  ),
+  vm_nics: variable(nics, {
+    help: `Up to ${nicsLimit} added NICs, each with network, and optionally address (one or a list), name and mac.`,
+    example: '[{ network: dmz, address: 192.168.1.1/28, name: eth2 }]',
+    default: [],
+    change: 'restart',
+  }),
+  vm_interface: variable(interfaceName, {
+    help: 'Name of the interface that has the inventory address.',
+    example: 'eth1',
+    defaultHelp: 'the name that the image chooses',
+    change: 'restart',
+    field: 'interface',
+    omitDefault: true,
+  }),
+  vm_server_addresses: variable(serverAddresses, {
+    help: "The IPv4 and IPv6 addresses of the node's real server. The node has them on its inventory interface, inside the lab only.",
+    details: [
+      "The first address of each family is the node's default address and the source of its traffic. Its names resolve to them in the lab.",
+      'A prefix length, as in 203.0.113.11/24, sets the netmask and adds no route.',
+      'With this variable, Ansible on the host requires vm_ansible.local_tasks.',
+    ],
+    example: serverAddressesExample,
+    default: [],
+    change: 'record',
+    changeHelp: 'up applies it without a restart; if the default route changes too, reload NODE applies both',
+  }),
+  vm_domain: variable(domain, {
+    help: 'Domain that follows the node name in hostname -f and in the hosts files.',
+    example: 'lab.test',
+    defaultHelp: 'none',
+    change: 'record',
+  }),
   vm_cache: variable(boolean, {
     help: 'Use the cache in up, recreate and plan, unless they have --no-cache. Valid only in all.vars.',
     example: 'true',
     default: false,
     change: 'none',
   }),
-  vm_internet: variable(
-    valueType(readInternet, (s) => s.boolean.or(s.oneOrMany(s.text))),
-    {
-      help: 'With false, the node reaches only its peers. With a list, it also reaches those destinations, and nothing else.',
-      details: [
-        "A name, a pattern such as '*.example.org' or a URL allows TCP ports 80 and 443. An IPv4 address or network allows all ports.",
-        'An entry that ends in :PORT allows only that port. A name never allows UDP.',
-        'The entry packages stands for the following download hosts. This list is untested against the real hosts.',
-        ...packageHosts.map(({ name, hosts }) => `${name}: ${hosts.join(', ')}`),
-      ],
-      example: internetExample,
-      default: true,
-      change: 'restart',
-      changeHelp:
-        'up applies an edit of a list; reload NODE applies any other change with a restart, and keeps all disks',
-    },
-  ),
-  vm_host_ports: variable(
-    valueType(readHostPorts, (s) => s.choice(['all']).or(s.oneOrMany(s.integer(1, 65_535)))),
-    {
-      help: "Ports of the host that the node reaches at host.paddock.internal, 10.0.2.2 and the host's own addresses, or all.",
-      details: ['An entry opens TCP and UDP, also for a closed node.'],
-      example: '[5432]',
-      default: [],
-      change: 'record',
-      field: 'loopbackPorts',
-      omitDefault: true,
-    },
-  ),
+  vm_internet: variable(internet, {
+    help: 'With false, the node reaches only its peers. With a list, it also reaches those destinations, and nothing else.',
+    details: [
+      "A name, a pattern such as '*.example.org' or a URL allows TCP ports 80 and 443. An IPv4 address or network allows all ports.",
+      'An entry that ends in :PORT allows only that port. A name never allows UDP.',
+      'The entry packages stands for the following download hosts. This list is untested against the real hosts.',
+      ...packageHosts.map(({ name, hosts }) => `${name}: ${hosts.join(', ')}`),
+    ],
+    example: internetExample,
+    default: true,
+    change: 'restart',
+    changeHelp:
+      'up applies an edit of a list; reload NODE applies any other change with a restart, and keeps all disks',
+  }),
+  vm_host_ports: variable(hostPorts, {
+    help: "Ports of the host that the node reaches at host.paddock.internal, 10.0.2.2 and the host's own addresses, or all.",
+    details: ['An entry opens TCP and UDP, also for a closed node.'],
+    example: '[5432]',
+    default: [],
+    change: 'record',
+    field: 'loopbackPorts',
+    omitDefault: true,
+  }),
   vm_default_route: variable(choice(['management', 'inventory']), {
     help: "The NIC that has the default route, by which Ansible and cluster software choose a node's address.",
     details: [
@@ -561,14 +485,14 @@ export const variables = {
     defaultHelp: 'the host key if it is an address, else ansible_host',
     change: 'recreate',
   }),
-  vm_inventory: variable(inventoryPaths, {
+  vm_inventory: variable(manifestPath.list({ example: '[inventories/production]' }), {
     help: 'Inventories for paddock ansible and ansible-playbook, if Ansible has none. Valid only in all.vars.',
     details: ['The paths are relative to the manifest. The default is the inventories of the first step that has any.'],
     example: '[inventories/production]',
     default: [],
     change: 'none',
   }),
-  vm_ansible: variable(valueType(readAnsibleOptions, ansibleSchema), {
+  vm_ansible: variable(ansibleOptions, {
     help: 'Rules for the Ansible commands and playbook steps: local_tasks, skip, overrides and real_vaults. Valid only in all.vars.',
     details: [
       'local_tasks is true, false, or the tasks and roles that may act on this computer. Listed tasks run unconfined. Without it, an Ansible command with an inventory of real servers acts as with false.',
@@ -619,7 +543,7 @@ export function writeValue(descriptor: Descriptor, stored: unknown): unknown {
 
 /** The inventory parser reads `ansible_host` with Ansible's other connection variables, so it has no reader here. */
 const ansibleHost: Documented = {
-  schema: (s) => s.text,
+  schema: textSchema,
   help: 'IPv4 address of a host whose key is a name.',
   example: '10.10.10.11',
   defaultHelp: 'the host key',

@@ -1,4 +1,4 @@
-// The parsed YAML tree, with scalar classification and merge keys.
+// The parsed YAML tree, with scalar classification, merge keys and the abbreviations for messages.
 import type { Position } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
@@ -180,4 +180,33 @@ function inKeyOrder({ entries }: YamlMap): readonly YamlNode[] {
 
 function keyText({ key }: YamlEntry): string {
   return key.kind === 'scalar' ? key.text : '';
+}
+
+export function isTemplate(node: YamlNode): boolean {
+  if (node.kind === 'scalar') return containsTemplate(node.text);
+  // Without quotes {{ name }} is a mapping whose only key is a mapping.
+  return node.kind === 'map' && node.entries.some((entry) => entry.key.kind === 'map');
+}
+
+export function containsTemplate(text: string): boolean {
+  return /\{\{|\{%|\{#/.test(text);
+}
+
+/** Abbreviates a value for a message. */
+export function showNode(node: YamlNode): string {
+  if (node.kind === 'list') return node.items.length === 0 ? '[]' : '[…]';
+  if (node.kind === 'map') return node.entries.length === 0 ? '{}' : '{…}';
+  if (node.style === 'plain') return node.text === '' ? 'nothing' : showText(node.text);
+  return JSON.stringify(showText(node.text));
+}
+
+/** Text on one line, at most 40 characters. */
+export function showText(text: string): string {
+  const line = text.replaceAll(/\s+/g, ' ');
+  return line.length <= 40 ? line : `${line.slice(0, 39)}…`;
+}
+
+/** A resolved tag as people write it, for example `!!set`. */
+export function shortTag(tag: string): string {
+  return tag.replace(/^tag:yaml\.org,2002:/, '!!');
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { findCatalogImage, matchesVersion, nearestImageName } from '../../../../src/core/image/catalog.ts';
 import { parseChecksums } from '../../../../src/core/image/publishers.ts';
-import { readVersionPrefix } from '../../../../src/core/manifest/image-readers.ts';
+import { variables } from '../../../../src/core/manifest/variables.ts';
 import { normalizeImage, parseImageSelector } from '../../../../src/core/image/selector.ts';
 
 const normalize = (text) => normalizeImage(parseImageSelector(text), null);
@@ -48,7 +48,7 @@ it.each([
 
 it('keeps 8.1 and 8.10 apart', () => {
   expect(['8.1', '8.10'].map((prefix) => matchesVersion('8.10-20240528.0', prefix))).toEqual([false, true]);
-  expect(readVersionPrefix({ kind: 'scalar', style: 'plain', text: '8.10', tag: null }, {})).toBe('8.10');
+  expect(variables.vm_version.read({ kind: 'scalar', style: 'plain', text: '8.10', tag: null }, {})).toBe('8.10');
 });
 
 it.each([

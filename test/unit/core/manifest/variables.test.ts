@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
-import { valueSchemas } from '../../../../src/core/manifest/value-schemas.ts';
 import { documentedVariables, specVariables, writeValue } from '../../../../src/core/manifest/variables.ts';
 import { readText } from './resolve-text.ts';
 
@@ -10,7 +9,7 @@ function resolve(vars) {
 }
 
 test.each([...documentedVariables])('the example of %s matches its schema', (_name, { schema, example }) => {
-  expect(schema(valueSchemas).safeParse(parse(example)).error).toBeUndefined();
+  expect(schema().safeParse(parse(example)).error).toBeUndefined();
 });
 
 test.each(specVariables)('the saved manifest preserves $name', ({ name, example }) => {

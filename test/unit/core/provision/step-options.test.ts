@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';
-import { valueSchemas } from '../../../../src/core/manifest/value-schemas.ts';
+import { variables } from '../../../../src/core/manifest/variables.ts';
 import { reasonsOf, resolved, valueOf } from '../../engine/lab.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 
@@ -94,7 +94,8 @@ test('the JSON Schema accepts the options', () => {
   const shell = { name: 'a', script: 's', args: ['x', 1], login: true, serial: 'yes', manual: true, become: true };
   const copy = { name: 'b', copy: 'd', to: 'e', exclude: '.git', mode: 644, owner: 'app:staff' };
   const steps = [shell, copy, { ...copy, mode: '0644' }, { ...copy, mode: 'u+x' }];
-  expect(steps.map((step) => valueSchemas.step.safeParse(step).success)).toEqual([true, true, true, false]);
+  const schema = variables.vm_provision.schema();
+  expect(steps.map((step) => schema.safeParse(step).success)).toEqual([true, true, true, false]);
 });
 
 describe('vm_env', () => {
