@@ -4,6 +4,7 @@ import { exitCodes, type FailureClass, type FailureText, type RemainingChanges }
 import { failureTexts } from '../errors/reasons.ts';
 import { documentedVariables, type VariableHelp, variableHelp } from '../manifest/variables.ts';
 import type { Outcome } from '../plan/model.ts';
+import { warningTexts } from '../warnings/catalog.ts';
 import { changeLabels } from './labels/changes.ts';
 import { findingLabels } from './labels/findings.ts';
 import { hostLabels } from './labels/host.ts';
@@ -12,7 +13,6 @@ import { nodeLabels } from './labels/nodes.ts';
 import { operationLabels } from './labels/operations.ts';
 import { storageLabels } from './labels/storage.ts';
 import { noticeExplanations } from './notice-explanations.ts';
-import { warningExplanations } from './warning-explanations.ts';
 
 /** The JSON of `explain NAME`: the first meaning of the name, with any others in `also`. */
 export type Explanation = Meaning & { readonly also?: readonly Meaning[] };
@@ -101,8 +101,8 @@ export function meaningsOf(name: string): readonly Meaning[] {
   if (outcome !== undefined) meanings.push({ kind: 'outcome', name, ...outcome });
   const error = lookUp<FailureText<never>>(failureTexts, name);
   if (error !== undefined) meanings.push(errorMeaning(name, error));
-  const warning = lookUp(warningExplanations, name);
-  if (warning !== undefined) meanings.push({ kind: 'warning', name, says: warning });
+  const warning = lookUp<{ readonly explanation: string }>(warningTexts, name);
+  if (warning !== undefined) meanings.push({ kind: 'warning', name, says: warning.explanation });
   const notice = lookUp(noticeExplanations, name);
   if (notice !== undefined) meanings.push({ kind: 'notice', name, says: notice });
   for (const { title, shownIn, labels } of labelSets) {
@@ -137,7 +137,7 @@ export function listTopics(): Readonly<Record<Topic, readonly string[]>> {
     variables: [...documentedVariables.keys()],
     outcomes: Object.keys(outcomes),
     reasons: Object.keys(failureTexts).toSorted(),
-    warnings: Object.keys(warningExplanations).toSorted(),
+    warnings: Object.keys(warningTexts).toSorted(),
     notices: Object.keys(noticeExplanations).toSorted(),
     labels: [...new Set(labelSets.flatMap(({ labels }) => Object.keys(labels)))].toSorted(),
   };

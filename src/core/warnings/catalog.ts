@@ -2,6 +2,7 @@
 import type { CommandFormatter } from '../errors/classes.ts';
 import { archiveWarningTexts } from './archive.ts';
 import { diskWarningTexts } from './disks.ts';
+import type { WarningText } from './fields.ts';
 import { guestWarningTexts } from './guest.ts';
 import { handlerWarningTexts } from './handlers.ts';
 import { internetWarningTexts } from './internet.ts';
@@ -9,12 +10,7 @@ import { labWarningTexts } from './lab.ts';
 import { shareWarningTexts } from './shares.ts';
 import { vmWarningTexts } from './vm.ts';
 
-/**
- * Each entry formats one reason code, and its first parameter declares the fields. A message must pass every command
- * that it suggests to its second parameter, which adds the options that select the lab. A command that the message
- * does not quote is printed on its own line.
- */
-const warningTexts = {
+export const warningTexts = {
   ...labWarningTexts,
   ...vmWarningTexts,
   ...diskWarningTexts,
@@ -27,9 +23,7 @@ const warningTexts = {
 
 export type WarningReason = keyof typeof warningTexts;
 
-type WarningFields<R extends WarningReason> = (typeof warningTexts)[R] extends (fields: infer F, run: never) => string
-  ? F
-  : never;
+type WarningFields<R extends WarningReason> = Parameters<(typeof warningTexts)[R]['message']>[0];
 
 export type Warning = { readonly [R in WarningReason]: { readonly reason: R } & WarningFields<R> }[WarningReason];
 
@@ -47,9 +41,9 @@ export interface DescribedWarning {
 
 export function describeWarning(described: Warning, format: CommandFormatter): DescribedWarning {
   // The compiler cannot see that the entry for a reason takes the fields of that reason.
-  const text = warningTexts[described.reason] as (fields: Warning, run: CommandFormatter) => string;
+  const text = warningTexts[described.reason] as WarningText<Warning>;
   const next: string[] = [];
-  const message = text(described, (command) => {
+  const message = text.message(described, (command) => {
     const line = format(command);
     next.push(line);
     return line;
