@@ -3,6 +3,7 @@ import { formatPosition, type Position } from '../base/primitives.ts';
 import { compareText } from '../base/text.ts';
 import { failure, type Failure } from '../errors/result.ts';
 import { foldByKind } from '../report/fold.ts';
+import type { NoticeReason } from '../report/notice-explanations.ts';
 import type { WarningReason } from '../warnings/catalog.ts';
 
 const maxErrors = 200;
@@ -75,40 +76,6 @@ function sortByPosition(errors: Iterable<Failure>): readonly Failure[] {
     return compareText(a.file, b.file) || a.line - b.line || a.column - b.column;
   });
 }
-
-export type NoticeReason =
-  | 'all_includes_localhost'
-  | 'connection_differs'
-  | 'decimal_size'
-  | 'default_user_absent'
-  | 'destination_in_subnet'
-  | 'duplicate_key'
-  | 'foreign_host'
-  | 'image_override_dropped'
-  | 'image_override_unused'
-  | 'group_conflict'
-  | 'ignored_key'
-  | 'ignored_value'
-  | 'image_too_large'
-  | 'way_out_proxy'
-  | 'local_host_skipped'
-  | 'look_alike_character'
-  | 'misplaced_host'
-  | 'misplaced_variable'
-  | 'share_cache_ignored'
-  | 'share_git_unusable'
-  | 'share_guest_dir_skipped'
-  | 'share_locks_local'
-  | 'share_mmap_unavailable'
-  | 'share_no_sandbox'
-  | 'share_same_path_refused'
-  | 'share_watch_unavailable'
-  | 'similar_destination'
-  | 'similar_variable'
-  | 'template_not_evaluated'
-  | 'unknown_variable'
-  | 'variable_not_expanded'
-  | 'vault_skipped';
 
 /** A finding about a manifest that does not stop the command. It never quotes a variable that could hold a secret. */
 export interface Notice {

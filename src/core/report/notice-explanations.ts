@@ -1,8 +1,9 @@
 // What each notice about a manifest means and what to do about it.
-import type { NoticeReason } from '../manifest/diagnostics.ts';
+
+export type NoticeReason = keyof typeof noticeExplanations;
 
 /** One or two sentences each. */
-export const noticeExplanations: Readonly<Record<NoticeReason, string>> = {
+export const noticeExplanations = {
   all_includes_localhost:
     'An inventory of a playbook step lists localhost, so a play with hosts: all also runs on your computer. Set localhost: false on the step, or remove the host, which hosts: localhost does not need.',
   connection_differs:
