@@ -9,7 +9,7 @@ export interface WarningText<Fields> {
    * message does not quote is printed on its own line.
    */
   readonly message: (fields: Fields, run: CommandFormatter) => string;
-  /** What the warning means and what to do about it, in one or two sentences for `paddock explain`. */
+  /** What the warning means and what to do about it, in one or two sentences for the `explain` command. */
   readonly explanation: string;
 }
 

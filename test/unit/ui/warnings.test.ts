@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { failure } from '../../../src/core/errors/result.ts';
 import { specs } from '../../../src/operations/specs.ts';
-import { warning } from '../../../src/core/warnings/catalog.ts';
+import { warning, warningTexts } from '../../../src/core/warnings/catalog.ts';
 import { failureJson } from '../../../src/ui/errors.ts';
 import { toDisplayEvent, warningsJson } from '../../../src/ui/warnings.ts';
 
@@ -62,7 +62,12 @@ test('no warning spells out a command without the formatter', () => {
   const directory = new URL('../../../src/core/warnings/', import.meta.url);
   const names = [...new Set(commands.map(({ name }) => name.split(' ')[0]))].join('|');
   const spelledOut = new RegExp(`\\b(?:paddock|[Rr]un:?) (?:${names})\\b`, 'gu');
-  const found = readdirSync(directory).map((file) => readFileSync(new URL(file, directory), 'utf8').match(spelledOut));
+  const found = readdirSync(directory).map((file) => {
+    let source = readFileSync(new URL(file, directory), 'utf8');
+    // An explanation belongs to no lab, so it spells out its commands.
+    for (const { explanation } of Object.values(warningTexts)) source = source.replace(explanation, '');
+    return source.match(spelledOut);
+  });
   expect(found.length).toBeGreaterThan(1);
   expect(found.flat().filter(Boolean)).toEqual([]);
 });
