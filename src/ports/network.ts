@@ -75,8 +75,8 @@ export interface GuestConnections {
 }
 
 export interface LabSwitch {
-  /** True if the VM runs with neither a switch nor a bridge. */
-  usesMulticast(vm: VmTarget): boolean;
+  /** True if the VM runs, and needs a restart before the lab's service can serve it. */
+  isOutdated(vm: VmTarget): boolean;
   /** Read-only. Null if no VM needs a switch. */
   inspect(config: SwitchConfig): Promise<SwitchObservation | null>;
   /**

@@ -110,7 +110,7 @@ const changes = {
   labService: { inspect: false, start: true, release: true, listAutoPorts: false },
   labSwitch: {
     probe: false,
-    usesMulticast: false,
+    isOutdated: false,
     inspect: false,
     connect: true,
     stopIfUnused: true,

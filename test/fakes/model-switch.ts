@@ -14,7 +14,7 @@ export function modelSwitch(host: ModelHost): LabSwitch {
       .map(({ vm, conditionsOn }) => ({ vm: host.vms.get(vm.uuid), link: conditionsOn('inventory') }))
       .filter(({ vm, link }) => vm !== undefined && !isDeepStrictEqual(linkOf(vm), link));
   return {
-    usesMulticast: ({ uuid }) => host.vms.get(uuid)?.config.nics[0].transport === 'multicast',
+    isOutdated: ({ uuid }) => host.vms.get(uuid)?.config.nics[0].transport === 'multicast',
     readRefusals: async (logs) => logs.map(() => []),
     /** The model has no process to report, unless a link needs a repair. */
     async inspect(config) {

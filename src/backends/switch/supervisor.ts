@@ -24,7 +24,7 @@ import type {
 } from '../../ports/network.ts';
 import { encodeMessage, poll } from '../control-socket.ts';
 import { readLogTail } from '../qemu/files.ts';
-import { findSwitchNics, flushTransmitQueue, usesMulticast } from '../qemu/network/private-network.ts';
+import { findSwitchNics, flushTransmitQueue, isOutdatedVm } from '../qemu/network/private-network.ts';
 import { protocolNumber, serviceFlag, serviceSocket } from '../service/protocol.ts';
 import {
   ensureService,
@@ -75,7 +75,7 @@ export function createLabSwitch(host: SwitchHost): LabSwitch {
   // Nodes start and stop in parallel, but share one switch.
   const serialize = pLimit(1);
   return {
-    usesMulticast: (vm) => usesMulticast(vm, host.processes),
+    isOutdated: (vm) => isOutdatedVm(vm, host.processes),
     inspect: (config) => inspectSwitch(config, host),
     connect: (lock, config, purpose) =>
       serialize(() => runIfLockHeld(lock, () => connectLinks({ ...config, purpose }, lock, host))),

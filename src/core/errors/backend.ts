@@ -195,9 +195,10 @@ export const qemuTexts = {
   network_outdated: defineError<{ nodes: readonly string[] }>({
     class: 'conflict',
     message: (f, run) =>
-      `these nodes run on a multicast network, which cannot reach the switch: ${f.nodes.join(', ')}. Run ${run(['stop'])}, then ${run(['start'])}`,
+      `these nodes were started by Paddock 0.2 or earlier, and need a restart: ${f.nodes.join(', ')}. Run ${run(['stop'])}, then ${run(['start'])}`,
     next: () => [['stop']],
-    explanation: 'Nodes that run on a multicast network cannot reach the switch. Run paddock stop, then paddock start.',
+    explanation:
+      'Nodes that Paddock 0.2 or earlier started cannot get new peers or forwards. Run paddock stop, then paddock start.',
   }),
   faults_need_switch: defineError({
     class: 'conflict',

@@ -61,12 +61,12 @@ export async function withEarlierHostLink(
   return host.ok && hostDeviceState(host.value, lab.envelope.subnet) !== 'missing' ? { ...lab, hostLink: true } : lab;
 }
 
-/** Refuses a lab in which a VM runs with neither a switch nor a bridge. A VM cannot change its transport. */
+/** Refuses a lab with a running VM that the lab's service cannot serve. */
 export function checkTransport(
   { layout, labSwitch }: Pick<EnginePorts, 'layout' | 'labSwitch'>,
   instances: readonly NodeRecord[],
 ): Result<void> {
-  const nodes = instances.filter((record) => labSwitch.usesMulticast(vmTarget(layout, record))).map(({ name }) => name);
+  const nodes = instances.filter((record) => labSwitch.isOutdated(vmTarget(layout, record))).map(({ name }) => name);
   return nodes.length === 0 ? ok(undefined) : fail(failure('network_outdated', { nodes }));
 }
 

@@ -1,6 +1,5 @@
 // The port forwards of a running VM. TCP forwards go through the VM's relay, and QEMU listens for UDP and SSH itself.
 // The relay takes over the SSH port of a VM that has an SSH route, and the UDP ports of a restricted VM with a gateway.
-// A VM that Paddock 0.2 or earlier launched has no monitor for a relay, so QEMU serves all of its forwards.
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -14,48 +13,35 @@ import type { RelayConfig, RelayState } from '../../relay/relay.ts';
 import { directoryOf, ensureService, query, releaseVm, serveVm } from '../../service/supervisor.ts';
 import { canUseSocketDirectory, type QemuHost } from '../files.ts';
 import { type Monitor, queryRunState, withMonitor } from '../monitor/monitor.ts';
-import {
-  forwardRule,
-  guestEndpoint,
-  hasChardev,
-  hasHumanMonitor,
-  hostEndpoint,
-  isTcp,
-  readForwards,
-  relayChardev,
-} from '../monitor/replies.ts';
-import { findSwitchNics } from './private-network.ts';
+import { forwardRule, guestEndpoint, hasHumanMonitor, hostEndpoint, isTcp, readForwards } from '../monitor/replies.ts';
+import { findSwitchNics, isOutdatedVm } from './private-network.ts';
 
 const qmpTimeoutMs = 5_000;
 const maxRetries = 20;
 const retryMs = 250;
 
 /** Removes and adds forwards until the VM has exactly `ports` and its SSH forward. Idempotent. */
-export function forwardPorts(
+export async function forwardPorts(
   target: VmTarget,
-  { sshPort, sshRoute, login, ports }: WantedForwards,
+  { sshPort, sshRoute: ssh, login, ports }: WantedForwards,
   lock: LockCheck,
   host: QemuHost,
 ): Promise<Result<void>> {
+  if (isOutdatedVm(target, host.processes)) return fail(failure('network_outdated', { nodes: [target.name] }));
   return withMonitor(target, qmpTimeoutMs, async (monitor) => {
     const listed = await queryQemuForwards(monitor, sshPort);
     if (!listed.ok) return listed;
-    const { internal, usesRelay } = listed.value;
     const direct = [...listed.value.direct, ...listed.value.ssh];
-    const ssh = usesRelay ? sshRoute : undefined;
     const routed = ssh?.guestPorts.map((port) => sshForward(sshPort, port)) ?? [];
     const isRestricted = findSwitchNics(target, host.processes).some(({ gateway }) => gateway === 'refused');
     const relaysUdp = isRestricted && ssh?.fallbackAddresses !== undefined;
-    const relayed = usesRelay ? ports.filter((forward) => relaysUdp || isTcp(forward)) : [];
+    const relayed = ports.filter((forward) => relaysUdp || isTcp(forward));
     const wanted = [...without(ports, relayed), ...(ssh ? [] : [sshForward(sshPort)])];
     const guestPorts = new Set([...relayed, ...routed].map(guestEndpoint));
-    const unused = internal.filter((forward) => !guestPorts.has(guestEndpoint(forward)));
-    for (const obsolete of [...without(direct, wanted), ...unused]) {
-      const removed = await runHmpCommand(monitor, `hostfwd_remove management ${hostEndpoint(obsolete)}`);
-      if (!removed.ok) return removed;
-    }
-    const config = { forwards: relayed, ssh, login };
-    const served = usesRelay ? await relayPorts(target, config, lock, host) : ok(undefined);
+    const unused = listed.value.internal.filter((forward) => !guestPorts.has(guestEndpoint(forward)));
+    const removed = await removeQemuForwards(monitor, [...without(direct, wanted), ...unused]);
+    if (!removed.ok) return removed;
+    const served = await relayPorts(target, { forwards: relayed, ssh, login }, lock, host);
     if (!served.ok) return served;
     for (const missing of without(wanted, direct)) {
       const added = await retryWhileBusy(target, () => addQemuForward(monitor, missing));
@@ -70,12 +56,7 @@ export function closeForwards(target: VmTarget, host: QemuHost): Promise<Result<
   return withMonitor(target, qmpTimeoutMs, async (monitor) => {
     const ended = await releaseVm(target, host);
     const info = ended.ok ? await runHmpCommand(monitor, 'info usernet') : ended;
-    if (!info.ok) return info;
-    for (const forward of readForwards(info.value)) {
-      const removed = await runHmpCommand(monitor, `hostfwd_remove management ${hostEndpoint(forward)}`);
-      if (!removed.ok) return removed;
-    }
-    return ok(undefined);
+    return info.ok ? removeQemuForwards(monitor, readForwards(info.value)) : info;
   });
 }
 
@@ -160,7 +141,6 @@ export async function unansweredPorts(target: VmTarget): Promise<readonly number
 }
 
 interface QemuForwards {
-  readonly usesRelay: boolean;
   /** Empty if the relay has taken over the SSH port. */
   readonly ssh: readonly PortForward[];
   /** The user's forwards that QEMU serves itself. */
@@ -170,16 +150,21 @@ interface QemuForwards {
 }
 
 async function queryQemuForwards(monitor: Monitor, sshPort: number): Promise<Result<QemuForwards>> {
-  const chardevs = await monitor.run('query-chardev');
-  if (!chardevs.ok) return chardevs;
   const info = await runHmpCommand(monitor, 'info usernet');
   if (!info.ok) return info;
-  const usesRelay = hasChardev(chardevs.value, relayChardev);
   const listed = readForwards(info.value);
   const ssh = listed.filter((forward) => isTcp(forward) && forward.hostPort === sshPort);
   const all = without(listed, ssh);
-  const internal = usesRelay ? all.filter(isTcp) : [];
-  return ok({ usesRelay, ssh, internal, direct: without(all, internal) });
+  const internal = all.filter(isTcp);
+  return ok({ ssh, internal, direct: without(all, internal) });
+}
+
+async function removeQemuForwards(monitor: Monitor, forwards: readonly PortForward[]): Promise<Result<void>> {
+  for (const forward of forwards) {
+    const removed = await runHmpCommand(monitor, `hostfwd_remove management ${hostEndpoint(forward)}`);
+    if (!removed.ok) return removed;
+  }
+  return ok(undefined);
 }
 
 /** Returns the forward if its port is busy. */

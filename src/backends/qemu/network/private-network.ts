@@ -7,6 +7,7 @@ import type { Processes } from '../../../ports/host.ts';
 import { inspectRecordedProcess } from '../process/observe.ts';
 import { isRestrictedVm } from '../process/process-table.ts';
 import { queryRunState, withMonitor } from '../monitor/monitor.ts';
+import { relayChardev } from '../monitor/replies.ts';
 
 const qmpTimeoutMs = 5_000;
 /** Matches the whole command line, because macOS does not report the boundaries of arguments. */
@@ -54,9 +55,10 @@ export function setCarriers(
   });
 }
 
-/** Paddock 0.1 connected its VMs by multicast, which neither a switch nor a bridge can join. */
-export function usesMulticast(target: VmTarget, processes: Processes): boolean {
-  return runningArgv(target, processes).join(' ').includes('-netdev {"type":"socket","id":"private",');
+/** True if the VM runs without the monitor through which the lab's service serves it. Only a restart adds that. */
+export function isOutdatedVm(target: VmTarget, processes: Processes): boolean {
+  const argv = runningArgv(target, processes);
+  return argv.length > 0 && !argv.join(' ').includes(`-chardev socket,id=${relayChardev},`);
 }
 
 /** Empty unless the VM runs and belongs to this lab. */
