@@ -37,12 +37,9 @@ export function chooseInternet(project: ProjectSurvey, requested: Internet, repo
   if (!requested.includes(packagesEntry)) return ok(requested);
   const allowed = new AllowList(requested);
   const added = new Set<string>();
-  // In a rehearsal, the list also applies to downloads on this computer. Other conversions do not follow variables,
-  // so that repeating one of an earlier release reports no difference.
-  const downloads = project.isRehearsal
-    ? findDownloads(project.main.tasks, project.searched.lines)
-    : findDownloads(guestTasks(project.main.tasks), []);
-  for (const { entry, at } of downloads) {
+  // In a rehearsal, the list also applies to downloads on this computer.
+  const tasks = project.isRehearsal ? project.main.tasks : guestTasks(project.main.tasks);
+  for (const { entry, at } of findDownloads(tasks, project.searched.lines)) {
     const [host = '', port] = entry.split(':');
     if ((port === undefined ? [80, 443] : [Number(port)]).every((each) => allowed.allowsServer(host, each))) continue;
     if (host === gatewayAddress || host.startsWith('169.254.')) continue;

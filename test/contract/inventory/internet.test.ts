@@ -241,8 +241,9 @@ test.each([
   [{ 'group_vars/all.yml': 'server: b.test # ours' }, ['b.test']],
   [{ 'group_vars/all.yml': 'server: b.test', 'host_vars/web1.yml': 'server: c.test' }, []],
   [{ 'group_vars/all.yml': 'server: "{{ release }}"' }, []],
-])('a rehearsal follows the variables of a download, with %j', (files, added) => {
+])('a conversion follows the variables of a download, with %j', (files, added) => {
   const defaults = { 'roles/web/defaults/main.yml': 'server: a.test\nrelease: "https://{{ server }}/{{ version }}"' };
   const project = withTasks('- get_url: url={{ release }}', { ...defaults, ...files });
-  expect(convert(project, { internet, isRehearsal: true }).vars.vm_internet).toEqual([...internet, ...added]);
+  for (const isRehearsal of [true, false])
+    expect(convert(project, { internet, isRehearsal }).vars.vm_internet).toEqual([...internet, ...added]);
 });
