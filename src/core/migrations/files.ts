@@ -1,5 +1,5 @@
 // The formats of node.json, of an archive's description and of template.json. A migration never rewrites these files.
-import { editAt, type StoredFormat } from './migrate.ts';
+import { editAt, type Fields, type StoredFormat } from './migrate.ts';
 
 /** 2 to 5 add keys. 6 is the node of state format 11. 7 adds private checkouts. */
 export const nodeFileFormat = {
@@ -21,4 +21,9 @@ export const templateFormat = {
 /** Drops `uncached` from the saved memory at this path. Memory loads with either cache mode. */
 export function withoutCacheMode(value: unknown, memory: readonly string[]): unknown {
   return editAt(value, [...memory, 'shares'], ({ uncached: _, ...shares }) => shares);
+}
+
+/** operation.json has no format number, so its reader always applies this step of state format 12. */
+export function withoutWorkingDirectory({ workingDirectory: _, ...operation }: Fields): Fields {
+  return operation;
 }

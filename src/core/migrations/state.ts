@@ -1,16 +1,16 @@
 // The formats of the state. It is migrated in memory. The next commit writes the result, after a backup of the original.
 import { isRecord } from '../base/schema.ts';
-import { withoutCacheMode } from './files.ts';
+import { withoutCacheMode, withoutWorkingDirectory } from './files.ts';
 import { editAt, type Fields, type StoredFormat } from './migrate.ts';
 
 /**
  * 3 and 5 to 10 add keys. From 4 on, the saved memory of a BIOS guest has a display device. From 11 on, saved memory
- * can include a second server for each share. 12 adds private checkouts.
+ * can include a second server for each share. 12 adds private checkouts, and drops an operation's working directory.
  */
 export const stateFormat = {
   key: 'schema',
   current: 12,
-  steps: { 2: toFormat2, 11: toFormat11 },
+  steps: { 2: toFormat2, 11: toFormat11, 12: (state) => editAt(state, ['operation'], withoutWorkingDirectory) },
 } as const satisfies StoredFormat;
 
 /**

@@ -115,8 +115,6 @@ export const operationSchema = z.strictObject({
   startedAt: instant,
   /** `image` is the value of `--image`. */
   manifest: z.strictObject({ path: text, sha256: text, image: text.exactOptional() }).nullable(),
-  /** No longer written or read. Stored operations of 0.10 and earlier have it. */
-  workingDirectory: text.exactOptional(),
   /** Hash of the authorized plan, if the command has one. */
   planHash: text.nullable(),
   status: z.enum(['open', 'complete', 'error', 'partial', 'cancelled', 'lost', 'superseded']),

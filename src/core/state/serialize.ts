@@ -12,8 +12,8 @@ import {
   uuidPattern,
   validate,
 } from '../base/schema.ts';
-import { nodeFileFormat } from '../migrations/files.ts';
-import { type Fields, isNewer, migrate } from '../migrations/migrate.ts';
+import { nodeFileFormat, withoutWorkingDirectory } from '../migrations/files.ts';
+import { editAt, type Fields, isNewer, migrate } from '../migrations/migrate.ts';
 import { stateFormat } from '../migrations/state.ts';
 import { canonicalJson } from '../spec/spec.ts';
 import { type LabState, machineRecordSchema, type NodeRecord, type Operation, operationSchema } from './model.ts';
@@ -218,6 +218,6 @@ function isUuid(value: unknown): value is Uuid {
 }
 
 export function decodeOperation(text: string): Operation | { readonly problem: string } {
-  const operation = validate(operationSchema, parseJson(text), 'operation');
+  const operation = validate(operationSchema, editAt(parseJson(text), [], withoutWorkingDirectory), 'operation');
   return operation.ok ? operation.value : { problem: operation.error };
 }

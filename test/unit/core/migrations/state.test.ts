@@ -3,6 +3,7 @@ import { stateFormat } from '../../../../src/core/migrations/state.ts';
 import { validate } from '../../../../src/core/base/schema.ts';
 import { nodeFileFormat } from '../../../../src/core/migrations/files.ts';
 import { migrate } from '../../../../src/core/migrations/migrate.ts';
+import { decodeOperation } from '../../../../src/core/state/serialize.ts';
 import { storedStateSchema, toStored } from '../../../../src/core/state/stored-format.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';
 
@@ -25,6 +26,23 @@ it('migrates every earlier schema to the current schema', () => {
 
 it('preserves existing fields', () => {
   expect(migrateState({ ...current, schema: 1 })).toEqual(current);
+});
+
+it("drops an operation's working directory, in the state and in the archive", () => {
+  const operation = {
+    id: '00000000-0000-4000-8000-000000000001',
+    command: 'up',
+    scope: [],
+    startedAt: '2026-01-01T00:00:00.000Z',
+    manifest: null,
+    planHash: null,
+    status: 'open',
+    endedAt: null,
+    steps: [],
+  };
+  const stored = { ...operation, workingDirectory: '/project' };
+  expect(migrateState({ ...current, schema: 11, operation: stored })).toEqual({ ...current, operation });
+  expect(decodeOperation(JSON.stringify(stored))).toEqual(operation);
 });
 
 it('fills in valid placeholders for a node whose lab was destroyed', () => {
