@@ -121,7 +121,7 @@ export interface NodeStatus {
   readonly failedSteps?: readonly string[];
   /** Present after a check. True if the node runs without faults, and its logins, disks and shares work. */
   readonly healthy?: boolean;
-  /** Present after a check that found some. They do not affect `healthy`, which decides a released exit status. */
+  /** Present after a check that found some. They do not affect `healthy`, because a node can work without them. */
   readonly failedUnits?: readonly FailedUnit[];
   /** The faults that were injected into the VM. Absent if there are none. */
   readonly faults?: readonly VmFault[];

@@ -19,7 +19,7 @@ import type { FileTree } from '../../core/provision/trees.ts';
 import { errorCode, realPath } from '../files/fs.ts';
 import { userHome } from '../state/layout.ts';
 
-/** Paddock 0.6 and earlier copied no larger tree. */
+/** Limits a project and a home directory. A copy up to this size has another kind of digest, so a change would rerun steps. */
 export const maxSmallTreeBytes = 256 * 2 ** 20;
 const maxCopyBytes = 32 * 2 ** 30;
 const headerBytes = 512;
