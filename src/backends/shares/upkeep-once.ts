@@ -10,7 +10,7 @@ export const runUpkeep: ShareWatchers['runUpkeep'] = async (target, config, occa
   const upkeep = new Upkeep(config);
   // A Git directory that the search has missed would lose its mount.
   const isThorough = occasion === 'setup' || config.shares.some(({ gitTag }) => gitTag !== null);
-  const survey = upkeep.survey(isThorough ? 'start' : 'command', { prunes: occasion === 'setup' });
+  const survey = upkeep.prepare(isThorough ? 'start' : 'command', { prunes: occasion === 'setup' });
   const lasting = survey.tasks.filter(
     (task) => task.kind === 'git_settings' || (task.kind === 'polling' && task.isWanted),
   );

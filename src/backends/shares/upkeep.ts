@@ -1,9 +1,8 @@
 // Gathers the host's facts for the upkeep of a node's shares, and judges its outcome. A watcher keeps one instance for as
 // long as the VM runs. Without a watcher, each command has its own.
 import { createHash } from 'node:crypto';
-import { existsSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { attempt } from '../../core/base/primitives.ts';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import {
   escapeBytes,
   type GuestDir,
@@ -16,22 +15,16 @@ import {
   worktreeTasks,
 } from '../../core/shares/upkeep.ts';
 import { guestPaths, type KeptShare } from '../../core/shares/watch.ts';
+import { CachedReading, stampMarginMs } from '../../host/git/cached-reading.ts';
 import { findGitDirectories, readWorktrees } from '../../host/git/directories.ts';
-import type { Sourced } from '../../host/git/files.ts';
 import { readGitFiles } from '../../host/git/settings.ts';
 import { listTrackedFiles, type TrackedFile } from '../../host/git/tracked-files.ts';
 import type { UpkeepConfig } from '../../ports/shares.ts';
-import { createMountPoints, hasChangesSince, hasDirectory, identify, inspectMountPoint, statPath } from './contents.ts';
+import { hasChangesSince, identify, inspectMountPoint, statPath } from './contents.ts';
+import { MountPoints, parentsOf } from './mount-points.ts';
 
 /** The number of directories in which to look for repositories. A command must not wait for a large share. */
 const searchLimits = { start: 20_000, command: 100, poll: 2 };
-/** A script on the host gets this long to finish with a mount point that it has deleted or renamed. */
-const missingForMs = 700;
-const maxRemovalMs = 30_000;
-/** File systems stamp files with a coarse clock. */
-const stampMarginMs = 20;
-/** Git may have failed only because the host was busy. */
-const failureLifetimeMs = 10_000;
 
 export interface Survey {
   readonly tasks: readonly UpkeepTask[];
@@ -43,72 +36,57 @@ export interface Survey {
   readonly directories: readonly string[];
 }
 
+/** What is remembered about a share from one survey to the next. */
+interface ShareHistory {
+  /** The Git directories that have been seen. A later search may be too short to find them again. */
+  readonly gitDirectories: Set<string>;
+  readonly trackedFiles: CachedReading<TrackedFiles>;
+}
+
+type TrackedFiles = ReadonlyMap<string, readonly TrackedFile[]>;
+
+interface ShareSurvey extends ShareFacts {
+  /** The identities of its mount points and Git directories. */
+  readonly inodes: readonly string[];
+}
+
 export class Upkeep {
   readonly #config: UpkeepConfig;
-  /** By share, the Git directories that have been seen. A later search may be too short to find them again. */
-  readonly #gitDirectories = new Map<KeptShare, Set<string>>();
-  readonly #readings = new Map<unknown, Sourced<unknown> & { readonly key: string; readonly expiresMs: number }>();
-  /** By host path, since when a mount point has been missing, and when its mount was last known to be in place. */
-  readonly #missingSinceMs = new Map<string, number>();
+  readonly #histories = new Map<KeptShare, ShareHistory>();
+  readonly #mountPoints = new MountPoints();
+  readonly #gitSettings = new CachedReading<UpkeepTask>();
+  /** By host path, when a mount was last known to be in place. */
   readonly #mountedAtMs = new Map<string, number>();
-  /** By host path, the identity that each parent of a mount point has last had. */
-  readonly #parents = new Map<string, string>();
-  #surveyedAtMs = Date.now();
 
   constructor(config: UpkeepConfig) {
     this.#config = config;
   }
 
-  gitDirectoriesOf(share: KeptShare): Set<string> {
-    const known = this.#gitDirectories.get(share) ?? new Set();
-    this.#gitDirectories.set(share, known);
-    return known;
+  historyOf(share: KeptShare): ShareHistory {
+    const history = this.#histories.get(share) ?? { gitDirectories: new Set(), trackedFiles: new CachedReading() };
+    this.#histories.set(share, history);
+    return history;
   }
 
-  /** Also creates missing mount points. A poll waits with that until `removedAtMs`, the last removal of a directory, is past. */
-  survey(occasion: keyof typeof searchLimits, { prunes = false, removedAtMs = 0 } = {}): Survey {
-    const { shares } = this.#config;
-    const facts: ShareFacts[] = [];
-    const inodes: string[] = [];
-    const directories: string[] = [];
+  /** Creates the missing mount points, then surveys the shares. `removedAtMs` is the last removal of a directory. */
+  prepare(occasion: keyof typeof searchLimits, { prunes = false, removedAtMs = 0 } = {}): Survey {
+    const surveys: ShareSurvey[] = [];
     let dueInMs = Infinity;
-    for (const share of shares.filter(isPresent)) {
-      const known = this.gitDirectoriesOf(share);
-      for (const path of findGitDirectories(share.host, searchLimits[occasion])) known.add(path);
-      const paths = [...known].filter((path) => existsSync(join(share.host, path, 'HEAD'))).sort();
+    for (const share of this.#config.shares.filter(isPresent)) {
+      const { gitDirectories: seen, trackedFiles } = this.historyOf(share);
+      for (const path of findGitDirectories(share.host, searchLimits[occasion])) seen.add(path);
+      const gitPaths = [...seen].filter((path) => existsSync(join(share.host, path, 'HEAD'))).sort();
+      const tracked = trackedFiles.get('', () => listTrackedFiles(share.host, share.guestDirs));
       // A checkout that has lost its repository is probably being deleted.
-      const isDoomed = known.has('.git') && !paths.includes('.git');
-      const tracked = this.#read(share, '', () => listTrackedFiles(share.host, share.guestDirs));
-      const guestDirs: GuestDir[] = [];
-      for (const path of share.guestDirs) {
-        if (this.#hasRenamedParent(share.host, path)) continue;
-        const waitMs = occasion === 'poll' ? this.#waitForMountPoint(share.host, path, removedAtMs) : 0;
-        if (waitMs > 0) dueInMs = Math.min(dueInMs, waitMs);
-        else if (occasion !== 'poll' || !isDoomed) createMountPoints(share.host, [path]);
-        const { stats } = inspectMountPoint(share.host, path);
-        if (stats !== null) guestDirs.push(describeGuestDir(share.host, path, tracked.get(path) ?? []));
-        inodes.push(stats === null ? '' : identify(stats));
-      }
-      inodes.push(...paths.map((path) => String(statPath(join(share.host, path))?.ino)));
-      const gitDirectories = paths.map((path) => ({ path, worktrees: readWorktrees(join(share.host, path)) }));
-      facts.push({ share, guestDirs, gitDirectories });
-      const inner = [
-        ...share.guestDirs.flatMap(parentsOf),
-        ...paths.flatMap((path) => [path, join(path, 'worktrees')]),
-      ];
-      directories.push(share.host, ...inner.map((path) => join(share.host, path)));
+      const isDoomed = seen.has('.git') && !gitPaths.includes('.git');
+      const restored = this.#mountPoints.restore(share, occasion === 'poll' ? { removedAtMs, isDoomed } : undefined);
+      dueInMs = Math.min(dueInMs, restored.dueInMs);
+      surveys.push(surveyShare(share, restored.entries, gitPaths, tracked));
     }
-    // What belongs to a share that cannot be read now must stay.
-    const hasGit = facts.length === shares.length && facts.some(({ gitDirectories }) => gitDirectories.length > 0);
-    const polls = shares.some(({ isPolled }) => isPolled);
-    const tasks = [
-      ...facts.flatMap(mountTasks),
-      ...worktreeTasks(shares, facts, { prunes: prunes && hasGit }),
-      ...(polls || prunes ? [{ kind: 'polling', isWanted: polls } as const] : []),
-      ...(hasGit ? [this.#gitSettingsTask(facts)] : []),
-    ];
-    this.#surveyedAtMs = Date.now();
-    return { tasks, signature: digestOf([tasks, inodes]), dueInMs, directories };
+    const tasks = this.#tasksFor(surveys, prunes);
+    this.#mountPoints.noteSurvey();
+    const signature = digestOf([tasks, surveys.flatMap(({ inodes }) => inodes)]);
+    return { tasks, signature, dueInMs, directories: surveys.flatMap(decisiveDirectories) };
   }
 
   /** Takes the output of the tasks' script, which has started at that time. */
@@ -139,32 +117,15 @@ export class Upkeep {
         this.#mountedAtMs.set(task.host, Math.max(atMs, this.#mountedAtMs.get(task.host) ?? 0));
   }
 
-  /** A parent that the user has renamed stays missing. Renaming it back would otherwise put it inside the new directory. */
-  #hasRenamedParent(root: string, path: string): boolean {
-    let isRenamed = false;
-    for (const parent of parentsOf(path)) {
-      const [directory, stats] = [join(root, parent), statPath(join(root, parent))];
-      if (stats !== null) this.#parents.set(directory, identify(stats));
-      else isRenamed ||= hasDirectory(dirname(directory), this.#parents.get(directory));
-    }
-    return isRenamed;
-  }
-
-  /** Returns the time until a missing mount point may be created. */
-  #waitForMountPoint(root: string, path: string, removedAtMs: number): number {
-    const key = join(root, path);
-    const { missing } = inspectMountPoint(root, path);
-    if (missing === null) {
-      this.#missingSinceMs.delete(key);
-      return 0;
-    }
-    // The removal has changed the parent, at some time after the last survey.
-    const changedMs = Math.min(Number(statPath(dirname(missing))?.ctimeMs ?? Infinity), Date.now());
-    const sinceMs = this.#missingSinceMs.get(key) ?? Math.max(changedMs, this.#surveyedAtMs);
-    const waitMs = Math.min(Math.max(sinceMs, removedAtMs), sinceMs + maxRemovalMs) + missingForMs - Date.now();
-    if (waitMs > 0) this.#missingSinceMs.set(key, sinceMs);
-    else this.#missingSinceMs.delete(key);
-    return waitMs;
+  #tasksFor(facts: readonly ShareFacts[], prunes: boolean): readonly UpkeepTask[] {
+    const { shares } = this.#config;
+    // What belongs to a share that cannot be read now must stay.
+    const hasGit = facts.length === shares.length && facts.some(({ gitDirectories }) => gitDirectories.length > 0);
+    const polls = shares.some(({ isPolled }) => isPolled);
+    const tasks = [...facts.flatMap(mountTasks), ...worktreeTasks(shares, facts, { prunes: prunes && hasGit })];
+    if (polls || prunes) tasks.push({ kind: 'polling', isWanted: polls });
+    if (hasGit) tasks.push(this.#gitSettingsTask(facts));
+    return tasks;
   }
 
   #gitSettingsTask(facts: readonly ShareFacts[]): UpkeepTask {
@@ -178,36 +139,39 @@ export class Upkeep {
       ...share,
       guestDirs: share.guestDirs.filter((path) => !guestDirs.some((each) => each.path === path && each.isTracked)),
     }));
-    return this.#read('git', digestOf([repositories, shares]), () => {
+    return this.#gitSettings.get(digestOf([repositories, shares]), () => {
       const { value, ...reading } = readGitFiles(repositories, this.#config.gitEnvironment, shares);
       const files = value.map(({ name, contents }) => ({ name, contents: escapeBytes(contents.toString('latin1')) }));
       return { ...reading, value: { kind: 'git_settings', digest: digestOf(files), files } };
     });
   }
-
-  /** Asks Git again only if the input or the status of a source has changed, or Git has failed a while ago. */
-  #read<T>(subject: unknown, input: string, read: () => Sourced<T>): T {
-    const keyOf = (stamps: readonly (readonly number[])[]): string => [input, stamps].join();
-    const last = this.#readings.get(subject);
-    if (last !== undefined && Date.now() < last.expiresMs && last.key === keyOf(last.sources.map(stampOf)))
-      return last.value as T;
-    const startedMs = Date.now();
-    const reading = read();
-    const stamps = reading.sources.map(stampOf);
-    // A source that has changed during the reading may have been read too early.
-    const isSettled = stamps.every(
-      ([changedMs = 0]) => Math.abs(startedMs - changedMs) > stampMarginMs + Date.now() - startedMs,
-    );
-    const expiresMs = reading.hasFailed ? Date.now() + failureLifetimeMs : Infinity;
-    this.#readings.set(subject, { ...reading, key: isSettled ? keyOf(stamps) : '', expiresMs });
-    return reading.value;
-  }
 }
 
-/** From the nearest, without the share itself. */
-function parentsOf(path: string): readonly string[] {
-  const parent = dirname(path);
-  return parent === '.' ? [] : [parent, ...parentsOf(parent)];
+/** Only reads. `entries` are those of `guest_dirs` that may be mounted. */
+function surveyShare(
+  share: KeptShare,
+  entries: readonly string[],
+  gitPaths: readonly string[],
+  tracked: TrackedFiles,
+): ShareSurvey {
+  const guestDirs: GuestDir[] = [];
+  const inodes: string[] = [];
+  for (const path of entries) {
+    const { stats } = inspectMountPoint(share.host, path);
+    if (stats !== null) guestDirs.push(describeGuestDir(share.host, path, tracked.get(path) ?? []));
+    inodes.push(stats === null ? '' : identify(stats));
+  }
+  inodes.push(...gitPaths.map((path) => String(statPath(join(share.host, path))?.ino)));
+  const gitDirectories = gitPaths.map((path) => ({ path, worktrees: readWorktrees(join(share.host, path)) }));
+  return { share, guestDirs, gitDirectories, inodes };
+}
+
+function decisiveDirectories({ share, gitDirectories }: ShareFacts): readonly string[] {
+  const inner = [
+    ...share.guestDirs.flatMap(parentsOf),
+    ...gitDirectories.flatMap(({ path }) => [path, join(path, 'worktrees')]),
+  ];
+  return [share.host, ...inner.map((path) => join(share.host, path))];
 }
 
 function describeGuestDir(root: string, entry: string, tracked: readonly TrackedFile[]): GuestDir {
@@ -224,12 +188,6 @@ function describeGuestDir(root: string, entry: string, tracked: readonly Tracked
 export function isPresent({ host, identity, isUsable }: KeptShare): boolean {
   const stats = statPath(`${host}/.`);
   return isUsable && stats !== null && (identity === null || identity === `${stats.dev}:${stats.ino}`);
-}
-
-/** Follows links, because the user's configuration is often one. */
-function stampOf(path: string): readonly number[] {
-  const stats = attempt(() => statSync(path, { throwIfNoEntry: false }));
-  return stats ? [stats.ctimeMs, stats.ino] : [];
 }
 
 export function digestOf(value: unknown): string {

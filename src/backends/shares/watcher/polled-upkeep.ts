@@ -65,7 +65,7 @@ export class PolledUpkeep {
   }
 
   async run(session: GuestSession, occasion: 'command' | 'poll', removedAtMs = 0): Promise<void> {
-    const survey = this.upkeep.survey(this.#last === null ? 'start' : occasion, { removedAtMs });
+    const survey = this.upkeep.prepare(this.#last === null ? 'start' : occasion, { removedAtMs });
     const { tasks, signature, dueInMs } = survey;
     this.#polledAtMs = performance.now();
     const isHurried = !this.#watch(survey.directories) || this.#polledAtMs < this.#hurriesUntilMs;

@@ -166,7 +166,7 @@ export class Watcher {
         this.#newDirectories.add(`${share.samePath ?? share.guest}/${toText(path)}`);
       },
       onGitDirectory: (path) => {
-        this.#upkeep.upkeep.gitDirectoriesOf(share).add(path === '.' ? '' : path);
+        this.#upkeep.upkeep.historyOf(share).gitDirectories.add(path === '.' ? '' : path);
         this.#upkeep.hurry();
       },
       onLimit: (exhaustedLimit) => {

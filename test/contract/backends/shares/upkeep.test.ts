@@ -25,7 +25,7 @@ chmod +x bin/git`);
   const poll = () => {
     rmSync(join(root, 'ran'), { force: true });
     vi.setSystemTime(Date.now() + 60_000);
-    const { tasks, signature } = upkeep.survey('poll');
+    const { tasks, signature } = upkeep.prepare('poll');
     const tracked = tasks.filter(({ kind }) => kind === 'tracked_dir');
     return { tracked: tracked.length, signature, hasRunGit: existsSync(join(root, 'ran')) };
   };
