@@ -4,7 +4,7 @@ import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { isAtOrBelow } from '../../core/base/paths.ts';
 import { attempt } from '../../core/base/primitives.ts';
 import { realPath } from '../files/fs.ts';
-import type { Reading } from './config.ts';
+import { expandHome, type Reading, type Setting } from './config.ts';
 
 export const settingsDirectory = '/etc/paddock/git';
 
@@ -18,6 +18,14 @@ export function guestPathOf(path: string, { shares }: Reading): string | null {
   const real = realPath(path);
   const share = shares.find(({ host }) => isAbsolute(path) && isAtOrBelow(real, host));
   return share === undefined ? null : join(share.samePath ?? share.guest, relative(share.host, real));
+}
+
+/** The value with which a setting leads to the same file in the guest. Null if there is none. */
+export function pathInGuest({ scope, value }: Setting, reading: Reading): string | null {
+  const path = expandHome(value, reading.env);
+  const inGuest = isPortable(path) ? path : guestPathOf(path, reading);
+  // The guest reads the repository's own value as it is written.
+  return scope === 'user' || inGuest === value ? inGuest : null;
 }
 
 /** Whether a guest can change where a path leads, because the path or one of its links passes through a writable share. */

@@ -3,7 +3,7 @@ import { accessSync, constants } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
 import { succeeds } from '../../core/base/primitives.ts';
 import { expandHome, isFalse, type Reading, type Setting } from './config.ts';
-import { guestPathOf, isPortable, settingsDirectory } from './guest-paths.ts';
+import { guestPathOf, isPortable, pathInGuest, settingsDirectory } from './guest-paths.ts';
 
 const commitHooks = ['pre-commit', 'pre-merge-commit', 'prepare-commit-msg', 'commit-msg'];
 /** Omits the hooks that another setting must enable, and post-index-change, which would warn at each `git status`. */
@@ -20,27 +20,29 @@ const remedies =
 /** Returns the guest's settings. A hook that the node lacks gets a substitute that refuses, or warns if it comes too late for that. */
 export function translateHooks(name: string, settings: readonly Setting[], reading: Reading): Map<string, string> {
   const configured = configuredHooks(settings);
-  const { scope, value } = settings.findLast(({ key }) => key === 'core.hookspath') ?? {};
+  const setting = settings.findLast(({ key }) => key === 'core.hookspath');
+  if (setting === undefined) return blockCommands(configured);
   // A submodule may name the hooks of its superproject.
-  if (value === undefined || (scope !== 'user' && value.startsWith('../'))) return blockCommands(configured);
-  const path = expandHome(value, reading.env);
+  if (setting.scope !== 'user' && setting.value.startsWith('../')) return blockCommands(configured);
+
+  const path = expandHome(setting.value, reading.env);
   const hooks = isPortable(path) ? [] : knownHooks.filter((hook) => mayRun(join(path, hook), reading));
-  const inGuest = isPortable(path) ? path : guestPathOf(path, reading);
-  const isShared = inGuest !== null && hooks.every((hook) => guestPathOf(join(path, hook), reading) !== null);
-  // The guest reads the repository's own value as it is written.
-  if (isShared && (scope === 'user' || inGuest === value))
+  const inGuest = pathInGuest(setting, reading);
+  if (inGuest !== null && hooks.every((hook) => guestPathOf(join(path, hook), reading) !== null))
     return blockCommands(configured).set('core.hookspath', inGuest);
-  for (const hook of hooks) {
-    const [verb, status] = hook.startsWith('post-') ? ['skipped', 0] : ['cannot run', 1];
-    const message = `paddock: the node ${verb} the hook ${hook} from core.hooksPath of the host. ${remedies}`;
-    for (const substitute of substitutesOf(hook))
-      reading.files.set(`${name}.hooks/${substitute}`, `#!/bin/sh\necho '${message}' >&2\nexit ${status}\n`);
-  }
+
+  for (const hook of hooks) addSubstitutes(`${name}.hooks`, hook, reading);
+  // The repository's own value outranks the path of the substitutes.
+  const blocked = setting.scope === 'user' ? configured : [...configured, ...hooks];
   // Even without a substitute, this hides the repository's own hooks, as on the host.
-  return blockCommands(scope === 'user' ? configured : [...configured, ...hooks]).set(
-    'core.hookspath',
-    `${settingsDirectory}/${name}.hooks`,
-  );
+  return blockCommands(blocked).set('core.hookspath', `${settingsDirectory}/${name}.hooks`);
+}
+
+function addSubstitutes(directory: string, hook: string, { files }: Reading): void {
+  const [verb, status] = hook.startsWith('post-') ? ['skipped', 0] : ['cannot run', 1];
+  const message = `paddock: the node ${verb} the hook ${hook} from core.hooksPath of the host. ${remedies}`;
+  for (const substitute of substitutesOf(hook))
+    files.set(`${directory}/${substitute}`, `#!/bin/sh\necho '${message}' >&2\nexit ${status}\n`);
 }
 
 /** A reference-transaction that fails would stop a checkout halfway, after it has changed the files. */

@@ -40,31 +40,24 @@ export function readGitFiles(
   env: Env,
   shares: readonly ShareSpec[],
 ): Sourced<readonly { readonly name: string; readonly contents: Buffer }[]> {
-  const reading: Reading = { env: gitEnvironment(env), shares, sources: new Set(), files: new Map(), hasFailed: false };
+  const reading = startReading(env, shares);
   let config = '[gc]\n\tworktreePruneExpire = never\n';
-  const include = (name: string, settings: Settings, patterns: readonly string[], ignored = ''): void => {
+  const include = (name: string, settings: Settings, patterns: readonly string[], ignored: string): void => {
     reading.files.set(name, configText(translate(name, settings, reading, ignored)));
     config += configText(patterns.map((pattern) => [`includeIf.gitdir:${pattern}.path`, name]));
   };
-  // These also serve a repository that appears later. A condition can only add settings to them.
-  const common = repositories.length === 0 ? [] : listSettings('/dev/null', '/', reading);
-  const trees = shares.flatMap(({ guest, samePath = guest }) => [...new Set([guest, samePath])].map(escapeGlob));
-  if (repositories.length > 0) include('common', common, [...trees, ...trees.map((tree) => `${tree}/`)]);
-  const hasConditions = common?.some(({ key }) => key.startsWith('includeif.')) === true;
-  for (const { gitDirectory, guestPaths } of repositories) {
-    reading.sources.add(join(gitDirectory, 'worktrees'));
-    for (const { name, gitFile } of [{ name: null, gitFile: '' }, ...readWorktreeRecords(gitDirectory)]) {
-      const below = name === null ? '' : `worktrees/${name}`;
-      const path = join(gitDirectory, below);
-      const own = [join(gitDirectory, 'config'), join(path, 'config.worktree')];
-      const text = own.map((file) => readSource(file, reading)).join('\n');
-      if (name !== null) reading.sources.add(join(path, 'gitdir'));
-      const checkout = dirname(resolve(path, gitFile));
-      const ignored = guestDirRules(checkout, shares);
-      if (ignored === '' && !hasConditions && !/include|filter|hook|(?:excludes|attributes)file/iu.test(text)) continue;
-      const patterns = guestPaths.map((guest) => escapeGlob(join(guest, below)));
-      const digest = createHash('sha256').update(path).digest('hex').slice(0, 16);
-      include(digest, listSettings(path, checkout, reading), patterns, ignored);
+  if (repositories.length > 0) {
+    // These also serve a repository that appears later. A condition can only add settings to them.
+    const common = listSettings('/dev/null', '/', reading);
+    const roots = shares.flatMap(({ guest, samePath = guest }) => [...new Set([guest, samePath])].map(escapeGlob));
+    include('common', common, [...roots, ...roots.map((root) => `${root}/`)], '');
+    const hasConditions = common?.some(({ key }) => key.startsWith('includeif.')) === true;
+    for (const tree of repositories.flatMap((repository) => readWorkingTrees(repository, reading))) {
+      const ignored = guestDirRules(tree.checkout, shares);
+      // Asking Git takes a process, and most working trees need only the common settings.
+      if (ignored === '' && !hasConditions && !tree.mayNeedTranslation) continue;
+      const name = createHash('sha256').update(tree.gitDirectory).digest('hex').slice(0, 16);
+      include(name, listSettings(tree.gitDirectory, tree.checkout, reading), tree.guestPaths.map(escapeGlob), ignored);
     }
   }
   reading.files.set('config', config);
@@ -72,11 +65,42 @@ export function readGitFiles(
   return { value, sources: [...reading.sources], hasFailed: reading.hasFailed };
 }
 
+function startReading(env: Env, shares: readonly ShareSpec[]): Reading {
+  return { env: gitEnvironment(env), shares, sources: new Set(), files: new Map(), hasFailed: false };
+}
+
+interface WorkingTree extends SharedRepository {
+  readonly checkout: string;
+  /** Its own configuration may name a file or a command of the host. */
+  readonly mayNeedTranslation: boolean;
+}
+
+/** The main working tree of a repository, then each linked worktree. */
+function readWorkingTrees({ gitDirectory, guestPaths }: SharedRepository, reading: Reading): readonly WorkingTree[] {
+  const describe = (below: string, gitFile: string): WorkingTree => {
+    const own = [join(gitDirectory, 'config'), join(gitDirectory, below, 'config.worktree')];
+    const text = own.map((file) => readSource(file, reading)).join('\n');
+    return {
+      gitDirectory: join(gitDirectory, below),
+      guestPaths: guestPaths.map((guest) => join(guest, below)),
+      checkout: dirname(resolve(gitDirectory, below, gitFile)),
+      mayNeedTranslation: /include|filter|hook|(?:excludes|attributes)file/iu.test(text),
+    };
+  };
+  reading.sources.add(join(gitDirectory, 'worktrees'));
+  const trees = [describe('', '')];
+  for (const { name, gitFile } of readWorktreeRecords(gitDirectory)) {
+    reading.sources.add(join(gitDirectory, 'worktrees', name, 'gitdir'));
+    trees.push(describe(`worktrees/${name}`, gitFile));
+  }
+  return trees;
+}
+
 /** The copy lacks the repository's own configuration, so its values count as included. It has no hooks or filters. */
 export function readCheckoutSettings(checkout: Checkout, gitDirectory: string, env: Env): readonly GuestFile[] {
-  const [shares, files] = [[{ ...checkout, readonly: false }], new Map<string, string | Buffer>()];
-  const { settings: directory } = guestFiles(checkout.guest);
-  const reading: Reading = { env: gitEnvironment(env), shares, sources: new Set(), files, directory, hasFailed: false };
+  const shares = [{ ...checkout, readonly: false }];
+  const reading = { ...startReading(env, shares), directory: guestFiles(checkout.guest).settings };
+  const { files } = reading;
   const settings = listSettings(gitDirectory, checkout.host, reading)
     ?.filter(({ key }) => !/^(?:hook\.|filter\.|core\.(?:hookspath|ignorecase)$)/u.test(key))
     .map((each) => (each.scope === 'local' ? { ...each, scope: 'included' as const } : each));

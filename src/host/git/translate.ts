@@ -11,7 +11,7 @@ import {
   type Settings,
   userFile,
 } from './config.ts';
-import { crossesShare, guestPathOf, isPortable, settingsDirectory } from './guest-paths.ts';
+import { crossesShare, guestPathOf, pathInGuest, settingsDirectory } from './guest-paths.ts';
 import { translateHooks } from './hooks.ts';
 
 interface Translation {
@@ -69,14 +69,21 @@ function isCopied(key: string): boolean {
 
 function copyValues({ settings, last, reading, result, addFile }: Translation): string | null {
   for (const setting of settings) {
-    const { scope, file, key, value } = setting;
-    if (!isCopied(key) || scope === 'local' || last.get(key) !== setting) continue;
-    const isContested = settings.some((other) => other.key === key && other.scope === 'local' && other.value !== value);
-    if (scope === 'included' && isContested && guestPathOf(file, reading) === null)
-      return `the repository sets ${key}, and includes a host file that sets it again. Remove one of them`;
+    const isInEffect = last.get(setting.key) === setting;
+    // The guest reads the repository's own files itself.
+    if (!isCopied(setting.key) || !isInEffect || setting.scope === 'local') continue;
+    if (losesInGuest(setting, settings, reading))
+      return `the repository sets ${setting.key}, and includes a host file that sets it again. Remove one of them`;
     result.set(...forOlderGit(setting, addFile));
   }
   return null;
+}
+
+/** The guest lacks an included file outside the shares, and the repository's own value would outrank the copied value. */
+function losesInGuest({ scope, file, key, value }: Setting, settings: readonly Setting[], reading: Reading): boolean {
+  if (scope !== 'included') return false;
+  const isContested = settings.some((other) => other.key === key && other.scope === 'local' && other.value !== value);
+  return isContested && guestPathOf(file, reading) === null;
 }
 
 /** An older Git ignores a key that it does not know, but stops at such a value. */
@@ -92,39 +99,50 @@ function forOlderGit({ key, value }: Setting, addFile: Translation['addFile']): 
 }
 
 /** A command may hold a password, so the guest gets one that fails. Without its driver, a merge stops with a conflict. */
-function replaceCommands({ last, result }: Translation): string | null {
-  for (const { key, value } of last.values()) {
-    if (/^merge\..+\.driver$/su.test(key)) result.set(key, String(value === 'true'));
+function replaceCommands(translation: Translation): string | null {
+  for (const { key, value } of translation.last.values()) {
+    if (/^merge\..+\.driver$/su.test(key)) translation.result.set(key, value === 'true' ? 'true' : 'false');
     const filter = /^(filter\..+)\.(?:clean|smudge|process)$/su.exec(key)?.[1];
     if (filter === undefined || value === '') continue;
-    const required = last.get(`${filter}.required`);
-    if (required && required.scope !== 'user' && isFalse(required.value))
-      return `Git would skip a filter that fails in the node. Run git config ${required.key} true on the host`;
-    result.set(`${filter}.required`, 'true');
-    // A required filter needs both directions. Without a command, a checkout would skip it.
-    for (const other of [`${filter}.clean`, `${filter}.smudge`])
-      result.set(other, last.has(other) || last.has(`${filter}.process`) ? missingFilter : 'cat');
+    const problem = replaceFilter(filter, translation);
+    if (problem !== null) return problem;
   }
   return null;
 }
 
+function replaceFilter(filter: string, { last, result }: Translation): string | null {
+  const required = last.get(`${filter}.required`);
+  if (required && required.scope !== 'user' && isFalse(required.value))
+    return `Git would skip a filter that fails in the node. Run git config ${required.key} true on the host`;
+  result.set(`${filter}.required`, 'true');
+  // A required filter needs both directions. Without a command, a checkout would skip it.
+  for (const key of [`${filter}.clean`, `${filter}.smudge`])
+    result.set(key, last.has(key) || last.has(`${filter}.process`) ? missingFilter : 'cat');
+  return null;
+}
+
+/** The guest uses a file of rules in place if it can. Otherwise it gets a copy. */
 function copyRules({ last, reading, result, addFile }: Translation, ignored: string): string | null {
   for (const [key, kind] of Object.entries(ruleFiles)) {
-    const { scope = 'user', file = '', value = userFile(kind, reading.env) } = last.get(key) ?? {};
-    const path = expandHome(value, reading.env);
+    const setting = last.get(key) ?? { scope: 'user', file: '', key, value: userFile(kind, reading.env) };
+    const path = expandHome(setting.value, reading.env);
     if (isAbsolute(path)) reading.sources.add(path);
-    const inGuest = isPortable(path) ? path : guestPathOf(path, reading);
-    // The guest reads the repository's own value as it is written.
-    if (inGuest !== null && (scope === 'user' || inGuest === value)) {
+    const inGuest = pathInGuest(setting, reading);
+    if (inGuest !== null) {
       result.set(key, inGuest);
-      continue;
-    }
-    if (scope !== 'user' || !isAbsolute(path) || crossesShare(file, reading) || crossesShare(path, reading))
+    } else if (isChosenByUser(setting, path, reading)) {
+      const rules = [readSource(path, reading), Buffer.from(kind === 'ignore' ? ignored : '')];
+      result.set(key, addFile(kind, Buffer.concat(rules)));
+    } else {
       return `${key} names a host file that the node cannot have. Set it in ~/.gitconfig, outside the share`;
-    const rules = [readSource(path, reading), Buffer.from(kind === 'ignore' ? ignored : '')];
-    result.set(key, addFile(kind, Buffer.concat(rules)));
+    }
   }
   return null;
+}
+
+/** Only such a file may be copied: no guest can edit the setting, or redirect its path to another host file. */
+function isChosenByUser({ scope, file }: Setting, path: string, reading: Reading): boolean {
+  return scope === 'user' && isAbsolute(path) && !crossesShare(file, reading) && !crossesShare(path, reading);
 }
 
 /** With the public key, ssh-keygen signs through a forwarded agent. */
