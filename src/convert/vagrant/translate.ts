@@ -17,7 +17,7 @@ import { reportEffects, reportLeftovers } from './leftovers.ts';
 import type { Machine } from './machine.ts';
 import { createMasks } from './masks.ts';
 import { type Addressing, translateNetworks } from './networks.ts';
-import { PrivateValues } from './private-values.ts';
+import { protectMachines } from './private-values.ts';
 import type { MachineContext, Overrides, Project } from './project.ts';
 import { translateProvisioners } from './provisioners.ts';
 import type { Recording } from './recording.ts';
@@ -39,7 +39,7 @@ export function translate(recorded: Recording, project: Project, overrides: Over
   const recording = withoutPrivateKeys(recorded);
   const findings = new Findings();
   const masks = createMasks(project, recording);
-  const machines = new PrivateValues(project, masks).protect(recording.machines, findings);
+  const machines = protectMachines(recording.machines, { project, masks }, findings);
   const images = chooseImages(machines, overrides, findings);
   if (!images.ok) return images;
   const contexts = [...images.value.keys()].map((machine) => ({
