@@ -25,39 +25,55 @@ paddock_login() {
   exit 125
 }
 
+# Usage: paddock_skip_completions, in Bash
+# Debian's start-up files ask these two questions before each loads the completions, which takes most of their time.
+# Real answers would need POSIX mode, or a shell that has already read the files.
+paddock_skip_completions() {
+  # shellcheck disable=SC2317,SC2329,SC3044
+  shopt() {
+    case $* in "-oq posix") return 0 ;; "-q progcomp") return 1 ;; esac
+    builtin shopt "$@"
+  }
+  # shellcheck disable=SC3045
+  export -f shopt
+}
+
+# Usage: paddock_prompt_hooks REDIRECTION
+# Sets the caller's variable hooks to shell text.
+# Tools such as direnv and mise set a directory's variables before each prompt, so the login shell must run those hooks.
+# Every shell has to parse the text, so the part for one shell is an argument of eval. The history has not been read,
+# so a hook must not save it. The handlers of an event in fish ignore redirections, so that of direnv runs first.
+# shellcheck disable=SC2016
+paddock_prompt_hooks() {
+  local in_bash='set +e; enable -n history; history() { :; }; for _p in "${PROMPT_COMMAND[@]}"; do eval "$_p"; done'
+  local in_zsh='unset HISTFILE; for _p in precmd $precmd_functions; do typeset -f $_p && $_p; done'
+  hooks=" set +u; test \"\$PWD\" = \"\$PADDOCK_PWD\" || cd \"\$PADDOCK_PWD\" $1;
+    test -n \"\$BASH_VERSION\" && eval '$in_bash' $1;
+    test -n \"\$ZSH_VERSION\" && eval '$in_zsh' $1;
+    test -n \"\$FISH_VERSION\" && functions -q __direnv_export_eval && __direnv_export_eval $1;
+    test -n \"\$FISH_VERSION\" && emit fish_prompt;"
+}
+
 # Usage: paddock_variables LAUNCHER NOTICE, in a subshell
 # Writes the variables to descriptor 4. Prints the messages of the prompt hooks, syntax errors and the exit status.
 # Both are opened by their paths, so that a daemon of a start-up file does not inherit them. A shell that replaces
 # the login shell reads the same command from its input.
 paddock_variables() {
-  local pid dump report hooks errors log line timer="" launcher="$1"
+  local pid dump report hooks log line timer="" launcher="$1"
   read -r pid _ </proc/self/stat
-  errors="2>/proc/$pid/fd/1"
   dump="unset PWD OLDPWD SHLVL _ PADDOCK_PWD; export -p >/proc/$pid/fd/4"
   report=" exec /bin/sh -c \"$dump\""
+  export PADDOCK_PWD="$PWD"
+  paddock_prompt_hooks "2>/proc/$pid/fd/1"
   if [ -n "$BASH_VERSION" ]; then
     # This shell can read the list of another Bash, which saves a process.
-    hooks=" test -n \"\$BASH_VERSION\" && eval \"set -o posix; $dump\" ||"
-    # Debian's start-up files ask these two questions before each loads the completions, which takes most of their time.
-    eval 'shopt() {
-      case $* in "-oq posix") return 0 ;; "-q progcomp") return 1 ;; esac
-      builtin shopt "$@"
-    }; export -f shopt'
+    hooks="$hooks test -n \"\$BASH_VERSION\" && eval \"set -o posix; $dump\" ||"
+    paddock_skip_completions
   else
-    hooks=
     # shellcheck disable=SC2016
     sh -c 'trap "kill \$!" TERM; sleep 10 & wait $! && echo "$0"' "$2" 3>&- 4>&- &
     timer=$!
   fi
-  # Tools such as direnv and mise set a directory's variables before each prompt. The history has not been read here,
-  # so a hook must not save it. The handlers of an event in fish ignore redirections, so that of direnv runs first.
-  export PADDOCK_PWD="$PWD"
-  # shellcheck disable=SC2016
-  hooks=' set +u; test "$PWD" = "$PADDOCK_PWD" || cd "$PADDOCK_PWD" '$errors';
-    test -n "$BASH_VERSION" && eval "set +e; enable -n history; history() { :; }; for _p in \"\${PROMPT_COMMAND[@]}\"; do eval \"\$_p\"; done" '$errors';
-    test -n "$ZSH_VERSION" && eval "unset HISTFILE; for _p in precmd \$precmd_functions; do typeset -f \$_p && \$_p; done" '$errors';
-    test -n "$FISH_VERSION" && functions -q __direnv_export_eval && __direnv_export_eval '$errors';
-    test -n "$FISH_VERSION" && emit fish_prompt;'$hooks
   case ${SHELL##*/} in
     # A C shell accepts no other option with this one.
     *csh) set -- -l ;;
