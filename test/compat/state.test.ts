@@ -4,14 +4,9 @@ import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { stateFormat } from '../../src/core/migrations/state.ts';
 import { labPaths } from '../../src/core/state/paths.ts';
-import {
-  decodeNodeFile,
-  decodeStateFile,
-  encodeNodeFile,
-  encodeStateFile,
-  isSameNodeFile,
-} from '../../src/core/state/serialize.ts';
+import { decodeNodeFile, decodeStateFile, encodeNodeFile, isSameNodeFile } from '../../src/core/state/serialize.ts';
 import { toStored } from '../../src/core/state/stored-format.ts';
+import { encodeStateFile } from '../fakes/state-file.ts';
 import { openFileStore } from '../contract/host/state/store/open-file-store.ts';
 import type { Lab } from '../lab/open-lab.ts';
 import { writeProject } from '../lab/provision/ansible-project.ts';

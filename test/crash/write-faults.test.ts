@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, statfsSync, truncateSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { encodeStateFile } from '../../src/core/state/serialize.ts';
+import { encodeStateFile } from '../fakes/state-file.ts';
 import type { LabState } from '../../src/core/state/model.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import type { CommitFaults, CommitPoint } from '../../src/host/state/commit.ts';

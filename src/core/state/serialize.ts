@@ -29,12 +29,6 @@ export type DecodedState =
 
 const checksumPattern = /^\{"checksum":"([0-9a-f]{64})",/;
 
-/** Encodes the state as one line of canonical JSON, with the SHA-256 of that JSON inserted as the first key. */
-export function encodeStateFile(state: LabState, sha256: Sha256): string {
-  const json = stateJson(state);
-  return `${checksumPrefix(sha256(json))}${json.slice(1)}\n`;
-}
-
 /** The canonical JSON that the checksum covers. Invalid state is a bug, and throwing keeps the last commit usable. */
 export function stateJson(state: LabState): string {
   const stored = toStored(state);

@@ -98,8 +98,8 @@ async function createStateDirectory(directory: string): Promise<Result<void>> {
 }
 
 /**
- * Produces the same file as `encodeStateFile`, plus its head up to the end of the checksum. Converts the text to bytes
- * only once, because that conversion is the main cost of a commit after its two syncs.
+ * One line of canonical JSON, with the SHA-256 of that JSON as its first key. `head` ends with that checksum. Converts
+ * the text to bytes only once, because that conversion is the main cost of a commit after its two syncs.
  */
 function encodeState(
   state: LabState,

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Sha256 } from '../../../src/core/base/primitives.ts';
 import type { LabState } from '../../../src/core/state/model.ts';
-import { encodeStateFile } from '../../../src/core/state/serialize.ts';
+import { encodeStateFile } from '../../fakes/state-file.ts';
 import type { Lab } from '../open-lab.ts';
 
 const sha256 = ((text: string) => createHash('sha256').update(text).digest('hex')) as Sha256;

@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto';
 import stringify from 'fast-json-stable-stringify';
 import { describe, expect, it } from 'vitest';
 import { stateFormat } from '../../../../src/core/migrations/state.ts';
-import { decodeStateFile, encodeStateFile, stateJson } from '../../../../src/core/state/serialize.ts';
+import { decodeStateFile, stateJson } from '../../../../src/core/state/serialize.ts';
+import { encodeStateFile } from '../../../fakes/state-file.ts';
 import { toStored } from '../../../../src/core/state/stored-format.ts';
 import { at, modelDocument, modelOperation, testUuid } from '../../../fakes/model-document.ts';
 
