@@ -201,6 +201,21 @@ export function unfinishedRestores(record: NodeRecord): readonly {
   });
 }
 
+/** The disks whose data must survive when a VM stops. `kept` means only the persistent disks. */
+export type PreservedDisks = 'all' | 'kept' | 'none';
+
+export function disksPreservedBy(operation: Pick<Operation, 'command' | 'asked'> | null): PreservedDisks {
+  switch (operation?.command) {
+    case 'purge':
+      return 'none';
+    case 'recreate':
+    case 'destroy':
+      return operation.asked?.options.includes('--delete-persistent') === true ? 'none' : 'kept';
+    default:
+      return 'all';
+  }
+}
+
 /**
  * Decides what happens to a guest that does not shut down in time. Terminating it loses unwritten data, so that is
  * allowed only if the operation deletes all of its disks. The result `ended` means that the VM is terminated.
@@ -209,17 +224,9 @@ export function shutdownTimeoutPolicy(
   operation: Pick<Operation, 'command' | 'asked'>,
   record: NodeRecord,
 ): 'ended' | 'keep_running' {
-  switch (operation.command) {
-    case 'purge':
-      return 'ended';
-    case 'recreate':
-    case 'destroy': {
-      const deletesAll = operation.asked?.options.includes('--delete-persistent') === true;
-      return deletesAll || persistentDisks(record).length === 0 ? 'ended' : 'keep_running';
-    }
-    default:
-      return 'keep_running';
-  }
+  const preserved = disksPreservedBy(operation);
+  const deletesAll = preserved === 'none' || (preserved === 'kept' && persistentDisks(record).length === 0);
+  return deletesAll ? 'ended' : 'keep_running';
 }
 
 /** True if the deletion of a node leaves nothing that its guest could still write to, so that a shutdown is pointless. */

@@ -5,8 +5,8 @@ import { type ImageInfo, findDataChainProblem } from '../../core/image/facts.ts'
 import type { LastWritten } from '../../core/plan/describe.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
 import { diskPath } from '../../core/spec/disks.ts';
-import { unfinishedRestores } from '../../core/state/disks.ts';
-import { isPersistentDisk, type NodeRecord, type Operation, type LabState } from '../../core/state/model.ts';
+import { type PreservedDisks, unfinishedRestores } from '../../core/state/disks.ts';
+import { isPersistentDisk, type NodeRecord, type LabState } from '../../core/state/model.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import {
   isDiskResource,
@@ -150,21 +150,6 @@ export function findDeletedDisks({ layout, hypervisor }: OpenFilePorts, record: 
   const fileOf = ({ file }: Resource): string => layout.absolute(file ?? '');
   const replaced = hypervisor.replacedDisks(vmTarget(layout, record), disks.map(fileOf));
   return disks.filter((resource) => replaced.includes(fileOf(resource)));
-}
-
-/** The disks whose data must survive when a VM stops. `kept` means only the persistent disks. */
-type PreservedDisks = 'all' | 'kept' | 'none';
-
-export function disksPreservedBy(operation: Pick<Operation, 'command' | 'asked'> | null): PreservedDisks {
-  switch (operation?.command) {
-    case 'purge':
-      return 'none';
-    case 'recreate':
-    case 'destroy':
-      return operation.asked?.options.includes('--delete-persistent') === true ? 'none' : 'kept';
-    default:
-      return 'all';
-  }
 }
 
 /** Fails with `disk_deleted` if stopping the VM would lose a preserved disk that exists only as QEMU's open file. */
