@@ -56,7 +56,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   createOverlay(
     permit: Running<ActionOf<'create_root_disk' | 'create_data_disk'>>,
     overlay: OverlayRequest,
-  ): Promise<Result<CreatedDisk>>;
+  ): Promise<Result<DiskSize>>;
   /** Changes the backing file name of an overlay that no VM has open. `base` must have the same content as before. */
   setBackingFile(
     permit: Running<ActionOf<'start_vm' | 'grow_root_disk'>>,
@@ -71,7 +71,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   createDisk(
     permit: Running<ActionOf<'create_data_disk'>>,
     disk: { readonly file: string; readonly sizeBytes: number },
-  ): Promise<Result<CreatedDisk>>;
+  ): Promise<Result<DiskSize>>;
   /**
    * Launches the VM paused, in its own session, and verifies its identity. Fails with `qemu_exited` within a second if
    * QEMU dies, and with `port_taken` if a TCP forward stays busy. After a failure, a remaining process is killed if
@@ -108,7 +108,7 @@ export interface Hypervisor extends SavedVms<VmTarget> {
   growDisk(
     permit: Running<ActionOf<'grow_root_disk' | 'grow_data_disk'>>,
     disk: { readonly file: string; readonly target: VmTarget },
-  ): Promise<Result<{ readonly virtualSizeBytes: number }>>;
+  ): Promise<Result<DiskSize>>;
   /** Takes a durable internal snapshot, online or offline. Fails with `snapshot_exists` if the name is in use. */
   takeSnapshot(
     permit: Running<ActionOf<'reset_data_disk' | 'restore_data_disk'>>,
@@ -295,27 +295,31 @@ export interface ListedVm {
   readonly isRestricted: boolean;
 }
 
-/** The capabilities of the installed QEMU. They are queried, never inferred from its version. */
-export interface HostFeatures {
-  readonly emulator: string;
-  readonly qemuImg: string;
+/** The features that QEMU reports over QMP. */
+export interface QmpFeatures {
   /** For example `7.2.22`. */
   readonly version: string;
-  /** The binary's path, size and mtime. Used as the cache key for features and accelerator probes. */
-  readonly build: string;
   /** The supported versioned machine types, default first, for example `pc-q35-7.2`. */
   readonly machines: readonly string[];
   readonly accelerators: readonly ('kvm' | 'hvf' | 'tcg')[];
   readonly virtioMem: boolean;
   /** Whether this build supports 9p shares. */
   readonly nineP: boolean;
-  readonly networkUser: boolean;
   /** Whether guests can return unused memory to the host. */
   readonly freePageReporting: boolean;
   /** Whether monitors can be created with `-object`. */
   readonly monitorObjects: boolean;
   /** Whether QMP has `human-monitor-command`, the only way to list or change the forwards of a running VM. */
   readonly humanMonitor: boolean;
+}
+
+/** The capabilities of the installed QEMU. They are queried, never inferred from its version. */
+export interface HostFeatures extends QmpFeatures {
+  readonly emulator: string;
+  readonly qemuImg: string;
+  /** The binary's path, size and mtime. Used as the cache key for features and accelerator probes. */
+  readonly build: string;
+  readonly networkUser: boolean;
   /** The installed UEFI firmware. New nodes use the first. */
   readonly firmwares: readonly FirmwareFiles[];
   readonly firmwarePackage: PackageAdvice;
@@ -348,7 +352,7 @@ export interface AcceleratorRequest {
 }
 
 /** A disk that is complete and synced at its final path. */
-export interface CreatedDisk {
+export interface DiskSize {
   readonly virtualSizeBytes: number;
 }
 

@@ -10,6 +10,7 @@ import type { SshConnection } from '../core/guest/ssh.ts';
 import type { WorkdirShare } from '../core/guest/workdir.ts';
 import type { Unprotected } from '../core/shares/upkeep.ts';
 import type { StepEnd, StepLaunch } from '../core/provision/launch.ts';
+import type { ProgramOutput } from './host.ts';
 
 /** Guest access over the system's SSH client. Host keys are always pinned, never trusted on first use. */
 export interface Guest {
@@ -120,24 +121,14 @@ export interface ReadyGuest {
   readonly scriptResult: Result<ScriptResult> | null;
 }
 
-export interface ScriptResult {
-  readonly exitStatus: number;
-  /** At most 1 MiB. */
-  readonly stdout: string;
-  /** The last 20 lines, at most 4 KiB. */
-  readonly stderr: string;
-}
+/** `stdout` has at most 1 MiB. */
+export type ScriptResult = ProgramOutput;
 
-export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirectory' | 'launch'> {
+export interface GuestTarget extends Omit<SshConnection, 'control'> {
   /** For messages only. */
   readonly name: NodeName;
-  readonly uuid: Uuid;
-  readonly user: string;
-  readonly port: number;
   /** The ID that the guest reports, if that is not `uuid`. */
   readonly instanceId?: Uuid;
-  /** The login key of a copy's source, relative to the key directory. */
-  readonly inheritedKey?: string;
   /** The public host key of a copy's source, which is pinned only until the guest has its own. */
   readonly inheritedHostKey?: string;
   /** What the node wants for a user's session. `agent` and `enterDirectory` put that into effect. */
@@ -161,8 +152,6 @@ export interface GuestTarget extends Pick<SshConnection, 'agent' | 'enterDirecto
   readonly internet?: false;
   /** An arm64 node under HVF, whose CPU may have SME without SVE. */
   readonly isOnAppleSilicon?: true;
-  /** Leads to the port if it is on a server. */
-  readonly proxyCommand?: string;
   /** The node's `vm_boot_timeout`, which replaces the default limits of a wait for its login. */
   readonly bootTimeoutMs?: number;
 }

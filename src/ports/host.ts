@@ -82,13 +82,9 @@ export interface ProgramOutput {
   readonly stderr: string;
 }
 
-export interface AttachRequest {
-  readonly executable: string;
-  readonly arguments: readonly string[];
+export interface AttachRequest
+  extends Pick<ProgramRequest, 'executable' | 'arguments' | 'cwd' | 'packages' | 'killOnParentExit'> {
   readonly signal: AbortSignal;
-  readonly cwd?: string;
-  readonly packages?: string;
-  readonly killOnParentExit?: true;
   /** The status with which the program exits after it has handled a signal. */
   readonly statusAfterSignal?: number;
   /** Added to the environment of this process. */

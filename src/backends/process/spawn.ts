@@ -109,18 +109,14 @@ function readTail(log: number, from: number): string {
   return stderrTail(bytes.toString('utf8', 0, bytesRead));
 }
 
-/** Starts a program, and repeats `ask` until it is answered. `name` stands for the program in a failure. */
-export async function launchService(
-  name: string,
-  program: SpawnedProgram,
-  ask: () => Promise<unknown>,
-): Promise<Result<void>> {
+/** Starts a lab's service, and repeats `ask` until it is answered. */
+export async function launchService(program: SpawnedProgram, ask: () => Promise<unknown>): Promise<Result<void>> {
   const spawned = spawnDetached(program);
   if (!spawned.ok) return spawned;
   const child = spawned.value;
   try {
     if (await poll(ask, launchTimeoutMs, () => child.exit() === null)) return ok(undefined);
-    const command = { ...failedCommand(program, child), name };
+    const command = { ...failedCommand(program, child), name: 'lab service' };
     child.kill();
     return fail(failure('command_failed', { command }));
   } finally {

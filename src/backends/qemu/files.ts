@@ -103,14 +103,6 @@ export function openPrivateLog(path: string): Result<number> {
   }
 }
 
-/** Creates a log with mode 0600 before another program can create it with wider permissions. */
-export function touchPrivateLog(path: string): Result<void> {
-  const opened = openPrivateLog(path);
-  if (!opened.ok) return opened;
-  closeSync(opened.value);
-  return ok(undefined);
-}
-
 /** Appends a line. Fails only if the log cannot be opened. */
 export function appendPrivateLog(path: string, line: string): Result<void> {
   const opened = openPrivateLog(path);

@@ -131,7 +131,7 @@ export function ensureService(directory: string, lock: LockCheck, host: ServiceH
     if (!stopped.ok) return stopped;
     const argv = [join(host.bundles, 'service.cjs'), serviceFlag, socket];
     const program = { executable: process.execPath, argv, logFile: logFile(directory) };
-    const launched = await runIfLockHeld(lock, () => launchService('lab service', program, ask));
+    const launched = await runIfLockHeld(lock, () => launchService(program, ask));
     return launched.ok ? ok(true) : launched;
   });
 }

@@ -2,7 +2,7 @@
 // calls, which are several times as fast.
 import { type BigIntStats, lstatSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { attempt } from '../../core/base/primitives.ts';
+import { attempt, succeeds } from '../../core/base/primitives.ts';
 import { listDirectory } from '../../host/git/directories.ts';
 
 const maxSearchedEntries = 10_000;
@@ -10,17 +10,8 @@ const maxSearchedEntries = 10_000;
 /** Creates the directories of `guest_dirs` with their parents, but never the share itself, and nothing through a link. */
 export function createMountPoints(root: string, paths: readonly string[]): void {
   for (const path of paths) {
-    for (
-      let { missing } = inspectMountPoint(root, path);
-      missing !== null;
-      { missing } = inspectMountPoint(root, path)
-    ) {
-      try {
-        mkdirSync(missing);
-      } catch {
-        break;
-      }
-    }
+    let { missing } = inspectMountPoint(root, path);
+    while (missing !== null && succeeds(mkdirSync, missing)) missing = inspectMountPoint(root, path).missing;
   }
 }
 

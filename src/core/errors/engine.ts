@@ -1,7 +1,7 @@
 // Errors found when a plan is checked against the actual VMs, disk files and host resources.
 import type { NodeName } from '../base/primitives.ts';
 import { displaySize } from '../base/text.ts';
-import type { UnfinishedChange, Deletable } from '../plan/conflicts.ts';
+import type { Deletable, DiskMismatch, UnfinishedChange } from '../plan/conflicts.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import { defineError, type CommandFormatter } from './classes.ts';
 import { listLabs } from './lab.ts';
@@ -30,14 +30,8 @@ export interface DiskCutOffFields {
   readonly remedy: 'recreate' | 'destroy' | null;
 }
 
-interface RetainedIncompatibleFields {
+interface RetainedIncompatibleFields extends DiskMismatch {
   readonly node: NodeName;
-  readonly path: string;
-  readonly problem: string;
-  /** How to avoid the conflict without deleting the disk. */
-  readonly remedy: string;
-  readonly dropsPersistence?: true;
-  readonly deletable: Deletable;
 }
 
 /** The file of a retained disk is missing or truncated. */

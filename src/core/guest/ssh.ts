@@ -15,7 +15,7 @@ export interface SshConnection {
   readonly uuid: Uuid;
   readonly user: string;
   readonly port: number;
-  /** A second private key to offer, relative to ssh's working directory. */
+  /** A second key to offer: that of a copy's source. Relative to the key directory, in which ssh runs. */
   readonly inheritedKey?: string;
   /** Leads to the port if it is on a server. Contains no character that a shell or OpenSSH expands. */
   readonly proxyCommand?: string;

@@ -1,6 +1,7 @@
 // The catalog of downloadable images, with each publisher's URL layout and checksum format.
 import { posix } from 'node:path';
 import * as z from 'zod';
+import { parseJson } from '../base/schema.ts';
 import type { ShareTransport } from '../spec/devices.ts';
 
 /** A series of cloud images with one name, such as `u24`. */
@@ -263,17 +264,11 @@ export function parseChecksums(text: string, defaultFile: string): readonly Chec
 function parseReleaseIndex(text: string): readonly ChecksumEntry[] {
   // Prereleases have versions such as "45 Beta".
   const releaseShape = z.object({ version: z.string().regex(/^\d+$/), link: z.string(), sha256: z.string() });
-  try {
-    return z
-      .array(z.unknown())
-      .parse(JSON.parse(text))
-      .flatMap((item) => {
-        const release = releaseShape.safeParse(item).data;
-        return release === undefined ? [] : entry(posix.basename(release.link), release.sha256);
-      });
-  } catch {
-    return [];
-  }
+  const items = z.array(z.unknown()).safeParse(parseJson(text)).data ?? [];
+  return items.flatMap((item) => {
+    const release = releaseShape.safeParse(item).data;
+    return release === undefined ? [] : entry(posix.basename(release.link), release.sha256);
+  });
 }
 
 function entry(file: string, hex: string): readonly ChecksumEntry[] {

@@ -46,6 +46,7 @@ export type Deletable = 'now' | 'after_later_ones' | 'after_its_node';
 /** User-facing text on why a retained disk cannot be reattached. */
 export interface RetainedDiskProblem {
   readonly problem: string;
+  /** How to avoid the conflict without deleting the disk. */
   readonly remedy: string;
   /** The disk fits, except that the manifest no longer marks it as persistent. */
   readonly dropsPersistence?: true;

@@ -4,7 +4,7 @@ import { dataDirectories } from '../manifest/project-tools.ts';
 import { isPersistentDisk, type NodeRecord, type RetainedDisk, type LabState } from '../state/model.ts';
 import { labDirectories, labPaths } from '../state/paths.ts';
 import { findInstance, nonCurrentInstances } from '../state/queries.ts';
-import { type Resource, allDisks } from '../state/resources.ts';
+import { allDisks } from '../state/resources.ts';
 import { dependentSnapshots } from '../state/snapshots.ts';
 import type { Action, ActionOf, Grant } from './actions.ts';
 import { sortedNodeRecords } from './desired.ts';
@@ -76,7 +76,7 @@ export function planDestruction(state: LabState | null, grants: readonly Grant[]
 function affectedDisks(record: NodeRecord, action: Action): readonly AffectedDisk[] {
   switch (action.kind) {
     case 'remove_root_disk': {
-      const sizeBytes = recordedSizeBytes(record.rootDisk) ?? record.spec.rootDiskBytes;
+      const sizeBytes = record.rootDisk.outputs.virtualSizeBytes ?? record.spec.rootDiskBytes;
       return [{ node: record.name, path: null, sizeBytes, file: labPaths.rootDisk(record.folder), end: 'deleted' }];
     }
     case 'remove_data_disk':
@@ -98,16 +98,11 @@ function dataDisk(
     node: record.name,
     path: spec?.path ?? disk,
     ...(isPersistentDisk(record, disk) && { persistent: true }),
-    sizeBytes: recordedSizeBytes(record.disks.find((each) => each.diskUuid === diskUuid)) ?? spec?.sizeBytes ?? 0,
+    sizeBytes:
+      record.disks.find((each) => each.diskUuid === diskUuid)?.outputs.virtualSizeBytes ?? spec?.sizeBytes ?? 0,
     file: labPaths.dataDisk(diskUuid),
     end,
   };
-}
-
-/** After an interrupted resize, the image can be larger than the spec says. */
-function recordedSizeBytes(resource: Resource | undefined): number | null {
-  const size = resource?.outputs.virtualSizeBytes;
-  return typeof size === 'number' ? size : null;
 }
 
 function affectedRetainedDisk(disk: RetainedDisk, end: AffectedDisk['end']): AffectedDisk {

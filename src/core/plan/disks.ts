@@ -133,7 +133,7 @@ function existingDisposition(
 ): readonly DiskDisposition[] {
   if (!mayHoldData(resource.state)) return [];
   if (resource.kind === 'root_disk') {
-    const currentBytes = sizeOf(resource, current.spec.rootDiskBytes);
+    const currentBytes = resource.outputs.virtualSizeBytes ?? current.spec.rootDiskBytes;
     const end = to === null ? 'deleted' : 'replaced';
     return [{ end, path: null, file: resource.file, currentBytes, targetBytes: to?.rootDiskBytes ?? null }];
   }
@@ -141,7 +141,7 @@ function existingDisposition(
   if (resource.kind !== 'data_disk' || oldSpec === undefined) return [];
   const successor = to?.disks.find((disk) => disk.id === oldSpec.id && isRawDisk(disk) === isRawDisk(oldSpec));
   const persistent = retains(current, resource) || successor?.persistent === true;
-  const currentBytes = sizeOf(resource, oldSpec.sizeBytes);
+  const currentBytes = resource.outputs.virtualSizeBytes ?? oldSpec.sizeBytes;
   const details = { path: oldSpec.path, persistent, file: resource.file, currentBytes };
   const targetBytes = successor?.sizeBytes ?? null;
   const match = reattached.find(({ disk }) => disk === oldSpec.id);
@@ -161,11 +161,6 @@ function retains(current: NodeRecord, { diskUuid }: Resource): boolean {
 
 function wasReattached({ outputs }: Resource): boolean {
   return outputs.reattached === true;
-}
-
-function sizeOf(resource: Resource, specBytes: number): number {
-  const size = resource.outputs.virtualSizeBytes;
-  return typeof size === 'number' ? size : specBytes;
 }
 
 /** Lists the retained disks that are incompatible with the spec, for a new instance or for the `reloaded` instance. */

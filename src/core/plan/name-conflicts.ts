@@ -8,12 +8,7 @@ import type { HeldName } from './conflicts.ts';
 import type { ExistingNode } from './diff.ts';
 import type { DesiredNode } from './model.ts';
 
-/** A desired name or alias that another node still holds. */
-export interface ClaimedName {
-  readonly node: NodeName;
-  readonly name: string;
-  readonly holder: NodeName;
-}
+export type ClaimedName = Pick<HeldName, 'node' | 'name' | 'holder'>;
 
 /**
  * Finds names that move between nodes. They are unique in the manifest, but a node outside the scope keeps its applied

@@ -5,7 +5,7 @@ import { recordedPower, settledPower } from '../state/power.ts';
 import { requestedSpec, isStartDue, observedSpec } from '../state/resize.ts';
 import { type Resource, allResources, allDisks } from '../state/resources.ts';
 import { hasSuspendData } from '../state/suspension.ts';
-import type { Action } from './actions.ts';
+import type { Action, DiskRef } from './actions.ts';
 
 /** Returns the remaining steps of a creation, including growing reattached disks. */
 export function creationActions(record: NodeRecord, vm: 'running' | 'not_running'): readonly Action[] {
@@ -372,10 +372,7 @@ function diskTeardownKind(
   return spec === undefined || isPersistentDisk(record, resource.disk) ? 'retain_data_disk' : 'remove_data_disk';
 }
 
-function diskOf({ disk, diskUuid }: Resource): {
-  readonly disk: string;
-  readonly diskUuid: NonNullable<Resource['diskUuid']>;
-} {
+function diskOf({ disk, diskUuid }: Resource): DiskRef {
   if (disk === null || diskUuid === null) throw new Error('a data disk without an identity');
   return { disk, diskUuid };
 }

@@ -1,6 +1,7 @@
 // Lists the symbolic links of a directory that a converted lab copies.
-import { type Dirent, readdirSync, readlinkSync } from 'node:fs';
+import { readlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { listDirectory } from '../git/directories.ts';
 import { attempt } from '../../core/base/primitives.ts';
 
 /** A copy step sends fewer entries than this. */
@@ -16,7 +17,8 @@ export function listLinks(
   let count = 0;
   for (const parent of directories) {
     if (count > maxEntries) break;
-    for (const entry of readEntries(join(directory, parent))) {
+    // The copy step reports what it cannot read.
+    for (const entry of listDirectory(join(directory, parent))) {
       const name = `${parent}${entry.name}${entry.isDirectory() ? '/' : ''}`;
       count += 1;
       if (isExcluded(name)) continue;
@@ -26,9 +28,4 @@ export function listLinks(
     }
   }
   return links;
-}
-
-/** The copy step reports what it cannot read. */
-function readEntries(directory: string): readonly Dirent[] {
-  return attempt(() => readdirSync(directory, { withFileTypes: true })) ?? [];
 }

@@ -1,5 +1,5 @@
 // Asks Git about the repository of a directory.
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 import { realPath } from '../files/fs.ts';
 import { type Env, gitLines } from './run.ts';
@@ -13,9 +13,7 @@ const maxMarks = 16;
  */
 export function repositoryMarks(directory: string): readonly string[] {
   const digests = gitLines(directory, ['config', '--local', '--get', 'remote.origin.url']).map((url) =>
-    createHash('sha256')
-      .update(url.replace(/(?:\.git)?\/*$/u, ''))
-      .digest('hex'),
+    hash('sha256', url.replace(/(?:\.git)?\/*$/u, '')),
   );
   return [...digests, ...gitLines(directory, ['rev-list', '--max-parents=0', 'HEAD', '--'])].slice(0, maxMarks);
 }

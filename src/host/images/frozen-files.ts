@@ -10,7 +10,7 @@ import type { FrozenFiles } from '../../ports/frozen.ts';
 import type { Processes } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory, writeFileAtomic } from '../files/atomic-write.ts';
-import { fileFailure, listDirectory, readBounded, refuseSymlinks } from '../files/fs.ts';
+import { listDirectory, readBounded, refuseSymlinks, tryFileOperation } from '../files/fs.ts';
 import { removeLeftovers, withScratchDirectory } from '../files/scratch-directory.ts';
 import { linkImmutable, isBaseImageName, unlinkImmutable } from './lab-copies.ts';
 
@@ -88,11 +88,8 @@ export async function removeFrozenFiles(layout: LabLayout, names: readonly strin
   const checked = await refuseSymlinks(layout.absolute('.'), [directory]);
   if (!checked.ok) return checked;
   for (const path of names.map((name) => join(directory, name))) {
-    try {
-      await rm(path, { force: true });
-    } catch (error) {
-      return fail(fileFailure(error, { path, doing: 'delete it' }));
-    }
+    const removed = await tryFileOperation({ path, doing: 'delete it' }, () => rm(path, { force: true }));
+    if (!removed.ok) return removed;
   }
   await rmdir(directory).catch(() => undefined);
   return ok(undefined);

@@ -8,7 +8,7 @@ import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { labDirectories, labPaths } from '../../core/state/paths.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory } from '../files/atomic-write.ts';
-import { fileFailure, listDirectory, refuseSymlinks, syncPath } from '../files/fs.ts';
+import { fileFailure, listDirectory, refuseSymlinks, syncPath, tryFileOperation } from '../files/fs.ts';
 import { keepVerified } from './cache.ts';
 
 type LabLayout = Pick<Layout, 'absolute' | 'cache'>;
@@ -55,11 +55,9 @@ export async function pruneBases(layout: LabLayout, usedDigests: readonly string
   if (!names.ok) return names;
   const used = new Set(usedDigests.map((digest) => layout.absolute(labPaths.baseImage(digest))));
   for (const path of names.value.filter(isBaseImageName).map((name) => join(directory, name))) {
-    try {
-      if (!used.has(path)) await unlinkImmutable(layout.cache, path);
-    } catch (error) {
-      return fail(fileFailure(error, { path, doing: 'delete it' }));
-    }
+    if (used.has(path)) continue;
+    const removed = await tryFileOperation({ path, doing: 'delete it' }, () => unlinkImmutable(layout.cache, path));
+    if (!removed.ok) return removed;
   }
   await rmdir(directory).catch(() => undefined);
   return ok(undefined);

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, openSync } from 'node:fs';
 import * as z from 'zod';
+import { parseJson } from '../../core/base/schema.ts';
 import { attempt, succeeds } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Link } from '../../core/network/bridge.ts';
@@ -57,11 +58,8 @@ async function query<T>(programs: Programs, args: readonly string[], row: z.ZodT
   const packages = 'iproute2';
   const output = await programs.run({ executable: 'ip', arguments: ['-json', ...args], timeoutMs: 30_000, packages });
   if (!output.ok) return output;
-  try {
-    return ok(z.array(row).parse(JSON.parse(output.value.stdout)));
-  } catch {
-    return fail(failure('tool_missing', { tool: 'ip with JSON output', packages }));
-  }
+  const rows = z.array(row).safeParse(parseJson(output.value.stdout));
+  return rows.success ? ok(rows.data) : fail(failure('tool_missing', { tool: 'ip with JSON output', packages }));
 }
 
 function toLink(link: z.output<typeof linkSchema>): Link {

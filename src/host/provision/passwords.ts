@@ -1,7 +1,7 @@
 // The files that Ansible's `password` lookups have created in a lab directory. They belong with the lab's disks, which
 // hold the same passwords. A template refers to a set of them that stays in the cache of this machine, so the server of a
 // remote lab neither reads nor supplies a file that Ansible uses.
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { lstat, readdir, rm, utimes } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { passwordFilesSchema } from '../../core/archive/description.ts';
@@ -120,7 +120,7 @@ async function saveSet(layout: Directories): Promise<Result<string | null>> {
   if (!own.ok) return own;
   if (own.value.size === 0) return ok(null);
   const text = JSON.stringify([...own.value]);
-  const id = digestOf(text);
+  const id = hash('sha256', text);
   const path = setFile(layout, id);
   const written = await writeSecret(path, text);
   if (!written.ok) return written;
@@ -142,7 +142,7 @@ async function removeOldSets(directory: string): Promise<void> {
 async function findLacking(layout: Directories, id: string): Promise<Passwords | null> {
   if (!/^[\da-f]{64}$/u.test(id)) return null;
   const text = await readPrivateFile(setFile(layout, id), { maxBytes: maxFileBytes });
-  if (!text.ok || text.value === null || digestOf(text.value) !== id) return null;
+  if (!text.ok || text.value === null || hash('sha256', text.value) !== id) return null;
   const [saved, own] = [passwordFilesSchema.safeParse(parseJson(text.value)), await readPasswords(layout.home)];
   if (!saved.success || !own.ok) return null;
   const differing = saved.data.filter(([name, password]) => own.value.get(name) !== password);
@@ -151,8 +151,4 @@ async function findLacking(layout: Directories, id: string): Promise<Passwords |
 
 function setFile({ cache }: Directories, id: string): string {
   return join(cache, cachePaths.passwords(process.getuid?.() ?? 0), `${id}.json`);
-}
-
-function digestOf(text: string): string {
-  return createHash('sha256').update(text).digest('hex');
 }

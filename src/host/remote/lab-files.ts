@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { rmdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { parseJson } from '../../core/base/schema.ts';
 import { all, fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { type RemoteRecord, remoteRecordName, remoteRecordSchema } from '../../core/remote/record.ts';
 import { isFactFile, labDirectories, labPaths } from '../../core/state/paths.ts';
@@ -30,11 +31,8 @@ export async function readRemoteRecord(home: string): Promise<Result<RemoteRecor
   const text = await readPrivateFile(path, { maxBytes: maxFileBytes });
   if (!text.ok) return text;
   if (text.value === null) return ok(null);
-  try {
-    return ok(remoteRecordSchema.parse(JSON.parse(text.value)));
-  } catch {
-    return fail(failure('remote_record_damaged', { path }));
-  }
+  const record = remoteRecordSchema.safeParse(parseJson(text.value));
+  return record.success ? ok(record.data) : fail(failure('remote_record_damaged', { path }));
 }
 
 export async function writeRemoteRecord(home: string, record: RemoteRecord): Promise<Result<void>> {

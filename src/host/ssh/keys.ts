@@ -9,17 +9,11 @@ import type { Uuid } from '../../core/base/primitives.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { renderKnownHosts } from '../../core/guest/ssh.ts';
 import { labPaths } from '../../core/state/paths.ts';
-import type { HostKeyEntry } from '../../ports/guest.ts';
+import type { GuestKey, HostKeyEntry } from '../../ports/guest.ts';
 import type { Programs } from '../../ports/host.ts';
 import { removeTemporaryFile, ensureDirectory, writeFileAtomic } from '../files/atomic-write.ts';
 import { catchFileErrors, readPrivateFile, refuseSymlinks } from '../files/fs.ts';
 import { type GuestDependencies, sshFiles } from './exec.ts';
-
-/** The text of the private key file, and the public key line without a comment. */
-interface KeyPair {
-  readonly privateKey: string;
-  readonly publicKey: string;
-}
 
 const maxKeyBytes = 16 * 1024;
 
@@ -32,11 +26,11 @@ const knownHostsQueue = pLimit(1);
  * Returns the key pair at `file` and `file.pub`, creating it if necessary. A public key that a crash left unwritten is
  * derived from the private key. The caller must hold the lab's lock.
  */
-export function ensureKeyPair(programs: Programs, file: string): Promise<Result<KeyPair>> {
+export function ensureKeyPair(programs: Programs, file: string): Promise<Result<GuestKey>> {
   return keyPairQueue(() => loadOrCreate(programs, file));
 }
 
-async function loadOrCreate(programs: Programs, file: string): Promise<Result<KeyPair>> {
+async function loadOrCreate(programs: Programs, file: string): Promise<Result<GuestKey>> {
   const existing = await readPrivateFile(file, { maxBytes: maxKeyBytes });
   if (!existing.ok) return existing;
   if (existing.value !== null) {
@@ -48,7 +42,7 @@ async function loadOrCreate(programs: Programs, file: string): Promise<Result<Ke
   return written.ok ? writePublicKey(file, pair) : written;
 }
 
-async function loadPublicKey(programs: Programs, file: string, privateKey: string): Promise<Result<KeyPair>> {
+async function loadPublicKey(programs: Programs, file: string, privateKey: string): Promise<Result<GuestKey>> {
   const publicFile = `${file}.pub`;
   const existing = await readPrivateFile(publicFile, { maxBytes: maxKeyBytes });
   if (!existing.ok) return existing;
@@ -67,7 +61,7 @@ async function loadPublicKey(programs: Programs, file: string, privateKey: strin
 }
 
 /** Overwrites any existing public key, which would belong to a deleted private key. */
-async function writePublicKey(file: string, pair: KeyPair): Promise<Result<KeyPair>> {
+async function writePublicKey(file: string, pair: GuestKey): Promise<Result<GuestKey>> {
   const written = await writeFileAtomic(`${file}.pub`, `${pair.publicKey}\n`, { existing: 'replace' });
   return written.ok ? ok(pair) : written;
 }
@@ -81,7 +75,7 @@ export async function ensureLoginKey(deps: GuestDependencies): Promise<Result<st
 }
 
 /** Returns the named control key, creating it on first use. Deletes all other control keys. */
-export function ensureControlKey(deps: GuestDependencies, name: Uuid): Promise<Result<KeyPair>> {
+export function ensureControlKey(deps: GuestDependencies, name: Uuid): Promise<Result<GuestKey>> {
   const file = basename(labPaths.controlKey(name));
   return controlKeyQueue(async () => {
     const removed = await removeOldControlKeys(deps.keysDirectory, file);
@@ -130,7 +124,7 @@ function retainedEntries(text: string, directory: string, entries: readonly Host
 }
 
 /** Generates the key in-process, which is about a hundred times faster than running ssh-keygen. */
-async function generateKey(): Promise<KeyPair> {
+async function generateKey(): Promise<GuestKey> {
   const { privateKey } = await promisify(generateKeyPair)('ed25519');
   const { d, x } = privateKey.export({ format: 'jwk' });
   if (d === undefined || x === undefined) throw new Error('the generated Ed25519 key is incomplete');
@@ -149,7 +143,7 @@ const blockBytes = 8;
 const lineLength = 70;
 
 /** Encodes a key without a passphrase or comment, in the format of OpenSSH's PROTOCOL.key. */
-export function encodeOpensshKey({ seed, point }: Ed25519Key): KeyPair {
+export function encodeOpensshKey({ seed, point }: Ed25519Key): GuestKey {
   const publicBlob = Buffer.concat([encodeString(keyType), encodeString(point)]);
   const none = encodeString(Buffer.from('none'));
   const empty = encodeString(Buffer.alloc(0));

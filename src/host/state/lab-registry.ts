@@ -3,6 +3,7 @@ import { existsSync, lstatSync } from 'node:fs';
 import { link, readdir, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as z from 'zod';
+import { parseJson } from '../../core/base/schema.ts';
 import { all, fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { defaultLabName, isLabName, labDirectories } from '../../core/state/paths.ts';
 import type { Directories, LabRecord, LabRegistry, RegisteredLab } from '../../ports/labs.ts';
@@ -79,12 +80,9 @@ async function readRecord(env: Env, name: string): Promise<Result<RegisteredLab>
   if (!text.ok) return text;
   const lab = { name, home: labDirectoryOf(env, name) };
   if (text.value === null) return ok({ ...lab, project: null, identity: null, priority: 0 });
-  try {
-    const record = recordSchema.parse(JSON.parse(text.value));
-    return ok({ ...lab, ...record, project: realPath(record.project) });
-  } catch {
-    return fail(failure('lab_record_damaged', { name, path }));
-  }
+  const record = recordSchema.safeParse(parseJson(text.value)).data;
+  if (record === undefined) return fail(failure('lab_record_damaged', { name, path }));
+  return ok({ ...lab, ...record, project: realPath(record.project) });
 }
 
 async function storeRecord(

@@ -1,13 +1,14 @@
 // Finds the host's QEMU programs, queries their features and tests whether hardware acceleration works.
 // Queries and probes start QEMU, so their results are cached per build of the binary.
 import { spawn } from 'node:child_process';
-import { accessSync, constants, realpathSync, statSync } from 'node:fs';
+import { realpathSync, statSync } from 'node:fs';
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, normalize } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
+import { isExecutable } from '../../../host/system/exec.ts';
+import type { Infer } from '../../../core/base/schema.ts';
 import toolLocations from '../../../../qemu/tool-locations.json' with { type: 'json' };
-import { attempt, succeeds } from '../../../core/base/primitives.ts';
 import { stderrTail } from '../../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import {
@@ -21,7 +22,6 @@ import type { AcceleratorReport } from '../../../core/spec/vm.ts';
 import type { AcceleratorRequest, HostFeatures, SelectedAccelerator } from '../../../ports/backend.ts';
 import {
   acceleratorProbes,
-  type QmpFeatures,
   featureQueries,
   isSupportedVersion,
   listsUserNetwork,
@@ -66,15 +66,12 @@ const featureCacheSchema = z.lazy(() =>
     monitorObjects: z.boolean(),
     humanMonitor: z.boolean(),
     networkUser: z.boolean(),
+    /** The directories in which QEMU searches for firmware. Empty if it does not report them. */
     dataFolders: z.array(z.string()),
   }),
 );
 
-type QueriedFeatures = QmpFeatures & {
-  readonly networkUser: boolean;
-  /** The directories in which QEMU searches for firmware. Empty if it does not report them. */
-  readonly dataFolders: readonly string[];
-};
+type QueriedFeatures = Omit<Infer<typeof featureCacheSchema>, 'build'>;
 
 /** Describes what the installed QEMU supports for guests of this architecture. */
 export async function detectFeatures(arch: Arch, host: QemuHost): Promise<Result<HostFeatures>> {
@@ -362,10 +359,6 @@ function findProgram(tool: string, host: SearchHost): string | undefined {
     ...[...onPath, ...fallbacks].map((directory) => join(directory, tool)),
     ...fallbacks.flatMap((directory) => aliases.map((alias) => join(directory, alias))),
   ].find(isExecutable);
-}
-
-function isExecutable(path: string): boolean {
-  return succeeds(accessSync, path, constants.X_OK) && attempt(() => statSync(path))?.isFile() === true;
 }
 
 /** Identifies a build without reading the binary: a package upgrade changes its size or mtime. */

@@ -1,6 +1,7 @@
 // The pure half of capability detection: machine profiles, QMP feature queries and the accelerator probe guest.
 // capabilities.ts runs the commands that are defined here.
 import * as z from 'zod';
+import type { QmpFeatures } from '../../../ports/backend.ts';
 import { lastLine } from '../../../core/base/text.ts';
 import amd64 from '../../../../qemu/accelerator-probe/amd64.json' with { type: 'json' };
 import arm64 from '../../../../qemu/accelerator-probe/arm64.json' with { type: 'json' };
@@ -35,19 +36,6 @@ export interface MachineProfile {
 export const machineProfiles = { amd64: amd64Profile, arm64: arm64Profile } as const satisfies {
   readonly [arch: string]: MachineProfile;
 };
-
-/** The features that QEMU reports over QMP. */
-export interface QmpFeatures {
-  readonly version: string;
-  readonly machines: readonly string[];
-  readonly accelerators: readonly ('kvm' | 'hvf' | 'tcg')[];
-  readonly virtioMem: boolean;
-  /** Whether QEMU has the virtio-9p device for shared directories. */
-  readonly nineP: boolean;
-  readonly freePageReporting: boolean;
-  readonly monitorObjects: boolean;
-  readonly humanMonitor: boolean;
-}
 
 /** The stdin for `qemu -M none -qmp stdio`. Replies are matched by `id`. */
 export const featureQueries: string = [

@@ -6,7 +6,7 @@ import type { ProcessIdentity } from '../../../core/state/process-identity.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
 import type { ProcessSpec } from './args.ts';
-import { appendPrivateLog, ensureSocketDirectory, touchPrivateLog } from '../files.ts';
+import { appendPrivateLog, ensureSocketDirectory } from '../files.ts';
 import { markRelaunch } from './console-log.ts';
 import { queryIdentity, type IdentityAnswer } from '../monitor/qmp.ts';
 import { launchMarker } from '../monitor/replies.ts';
@@ -34,7 +34,8 @@ interface LaunchOptions {
 export async function launchVm(spec: ProcessSpec, options: LaunchOptions): Promise<Result<ProcessIdentity>> {
   const directory = ensureSocketDirectory(spec.sockets.monitor);
   if (!directory.ok) return directory;
-  const serialLog = touchPrivateLog(spec.serialLog);
+  // QEMU would create the log with wider permissions.
+  const serialLog = appendPrivateLog(spec.serialLog, '');
   if (!serialLog.ok) return serialLog;
   const free = await checkSocketsFree(spec);
   if (!free.ok) return free;

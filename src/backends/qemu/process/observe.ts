@@ -14,8 +14,8 @@ import {
   type RecordedProcess,
   type UuidSearch,
 } from '../../../core/recovery/evidence.ts';
-import { type DiskStall, ioError, type VmExit, type VmSockets } from '../../../core/spec/vm.ts';
-import type { VmInfo, VmTarget } from '../../../ports/backend.ts';
+import { type DiskStall, ioError, type VmExit } from '../../../core/spec/vm.ts';
+import type { VmConfig, VmInfo, VmTarget } from '../../../ports/backend.ts';
 import type { PresentProcess, Processes, Programs } from '../../../ports/host.ts';
 import { findTool } from '../host/capabilities.ts';
 import { lockedImage, type QemuHost, readLogTail } from '../files.ts';
@@ -289,11 +289,7 @@ export async function queryDiskStall(client: QmpClient, timeoutMs: number): Prom
 }
 
 /** Determines from its log and leftover sockets why a VM exited. The VM must be proven gone. */
-export function readVmExit(files: {
-  readonly logFile: string;
-  readonly serialLog: string;
-  readonly sockets: VmSockets;
-}): VmExit {
+export function readVmExit(files: Pick<VmConfig, 'logFile' | 'serialLog' | 'sockets'>): VmExit {
   const { monitor, probe } = files.sockets;
   const hasSockets = [monitor, probe].some((socket) => existsSync(socket));
   return parseExitCause({ log: readLogTail(files.logFile), serialLog: readLogTail(files.serialLog), hasSockets });

@@ -7,7 +7,7 @@ import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { type ImageInfo, isSameBase } from '../../../core/image/facts.ts';
 import { unknownVmFailure } from '../../../core/recovery/evidence.ts';
 import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
-import type { CreatedDisk, VmTarget } from '../../../ports/backend.ts';
+import type { DiskSize, VmTarget } from '../../../ports/backend.ts';
 import { findTool } from '../host/capabilities.ts';
 import { errorCodeOrText, lockedImage, type QemuHost, syncPath } from '../files.ts';
 import { type Monitor, refused, withMonitor } from '../monitor/monitor.ts';
@@ -53,7 +53,7 @@ interface NewImage {
  * Creates a private qcow2 image atomically. Accepts a matching existing image and never overwrites a file. A crash
  * leaves at most `<file>.new`, which the next attempt deletes.
  */
-export async function createImage(image: NewImage, host: QemuHost): Promise<Result<CreatedDisk>> {
+export async function createImage(image: NewImage, host: QemuHost): Promise<Result<DiskSize>> {
   const existing = await checkExistingImage(image, host);
   if (existing !== null) return existing;
   const backing = await backingArgs(image);
@@ -69,7 +69,7 @@ export async function createImage(image: NewImage, host: QemuHost): Promise<Resu
 }
 
 /** Succeeds if the existing file matches the request. Null if there is no file. */
-async function checkExistingImage(image: NewImage, host: QemuHost): Promise<Result<CreatedDisk> | null> {
+async function checkExistingImage(image: NewImage, host: QemuHost): Promise<Result<DiskSize> | null> {
   const info = await inspectImage(image.file, host);
   if (!info.ok) {
     const absent = info.failures.every((error) => error.reason === 'file_error' && error.code === 'ENOENT');
@@ -172,12 +172,8 @@ interface GrowRequest {
   readonly sizeBytes: number;
 }
 
-interface GrownDisk {
-  readonly virtualSizeBytes: number;
-}
-
 /** Grows a disk atomically: over QMP if its VM is running, and with qemu-img if it is stopped. */
-export async function growDisk(request: GrowRequest, host: QemuHost): Promise<Result<GrownDisk>> {
+export async function growDisk(request: GrowRequest, host: QemuHost): Promise<Result<DiskSize>> {
   const evidence = await observeVm(request.target, host);
   switch (evidence.kind) {
     case 'running':
@@ -189,7 +185,7 @@ export async function growDisk(request: GrowRequest, host: QemuHost): Promise<Re
   }
 }
 
-function growOnline({ target, file, sizeBytes }: GrowRequest, host: QemuHost): Promise<Result<GrownDisk>> {
+function growOnline({ target, file, sizeBytes }: GrowRequest, host: QemuHost): Promise<Result<DiskSize>> {
   const command = 'block_resize';
   return withMonitor(target, host.monitorTimeoutMs ?? qmpTimeoutMs, async (monitor) => {
     const before = await queryLiveImage(monitor, file, command);
