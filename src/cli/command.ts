@@ -1,13 +1,11 @@
 // The types of a CLI command, its invocation and its outcome.
-import type { OperationContext } from '../api/context.ts';
 import type { Environment } from '../api/environment.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
-import type { Failed, Failure } from '../core/errors/result.ts';
+import type { Failed } from '../core/errors/result.ts';
 import type { Caller } from '../operations/render.ts';
 import type { CallName, ListedSpec, OptionName, OptionsOf } from '../operations/specs.ts';
 import type { NewFiles } from '../ports/host.ts';
-import type { InvocationOptions } from '../ui/errors.ts';
-import type { FinalOutcome, SuggestionContext } from '../ui/outcomes.ts';
+import type { FinalOutcome } from '../ui/outcomes.ts';
 
 /** A spec as the parser, the help, shell completion and docs/reference/commands.md need it. */
 export interface Command extends Omit<ListedSpec, 'arguments' | 'options'> {

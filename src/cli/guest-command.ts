@@ -6,7 +6,7 @@ import { notFoundStatus } from '../core/guest/session.ts';
 import { warning } from '../core/warnings/catalog.ts';
 import { operations, type RequestOf } from '../operations/call.ts';
 import type { OptionsOf } from '../operations/specs.ts';
-import type { CommandResult, Invocation, OptionSpec } from './command.ts';
+import type { CommandResult, Invocation } from './command.ts';
 
 /** Undefined without variables. Also removes the values of `-e` from this process's line in the process list. */
 export async function readEnvironment(

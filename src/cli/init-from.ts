@@ -6,7 +6,6 @@ import { oneLine } from '../core/base/text.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { boxFileRefusal, isBoxFile } from '../core/image/boxes.ts';
-import type { Invocation } from './command.ts';
 import { manifestOfInventory } from './init-inventory.ts';
 import { checkImage, givenOptions, type InitInvocation, type NewManifest, sizeOptions } from './init-settings.ts';
 import { resolvePath } from './options.ts';

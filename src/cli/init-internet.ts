@@ -5,7 +5,6 @@ import { ok, type Result, usageError } from '../core/errors/result.ts';
 import { falseWords, trueWords } from '../core/manifest/value-readers.ts';
 import { packagesEntry, parseDestination } from '../core/network/destinations.ts';
 import { adviseOnOverlap, describeOverlap } from '../core/network/subnet-overlap.ts';
-import type { Invocation } from './command.ts';
 import type { InitInvocation } from './init-settings.ts';
 
 const openWords = [...trueWords, '1', 'open', 'all', '*'];

@@ -1,9 +1,8 @@
 // The options of the CLI itself, and the values whose meaning depends on the caller.
 import { isAbsolute, resolve } from 'node:path';
 import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
-import type { ManifestLocation } from '../core/manifest/loaded.ts';
 import { parseTimeout } from '../core/provision/model.ts';
-import type { ArgumentSpec, Command, Invocation, OptionSpec } from './command.ts';
+import type { Command, Invocation, OptionSpec } from './command.ts';
 
 export const globalOptions: readonly OptionSpec[] = [
   { flags: '--json', description: 'Print the result as JSON' },

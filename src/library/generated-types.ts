@@ -338,7 +338,6 @@ export interface OperationOptions {
     readonly iops?: number | undefined;
   };
   'fault heal': Pick<SharedOptions, 'nodes'>;
-  'fault pause': Pick<SharedOptions, never>;
   'network delay': Pick<SharedOptions, 'network'> & {
     /** The percentage of packets to drop. */
     readonly lossPercent?: number | undefined;

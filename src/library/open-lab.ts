@@ -3,7 +3,6 @@ import type { ConnectionInventory } from '../core/ansible/connections.ts';
 import type { OperationReport, StatusReport, WithWarningText } from '../core/report/reports.ts';
 import { describeOldNode } from '../core/spec/node-version.ts';
 import type { OperationName, RequestOf, ResultOf } from '../operations/call.ts';
-import type { NameWith } from '../operations/specs.ts';
 import type { planJson } from '../ui/plan.ts';
 import { type ArgumentName, checked, checkOptions, namedArguments, requiredFields } from './arguments.ts';
 import { localError } from './error.ts';

@@ -165,7 +165,7 @@ export interface Lab extends AsyncDisposable {
       options: Options<'fault disk'> &
         ({ readonly stall: true } | { readonly errors: true } | { readonly iops: number }),
     ): Promise<ActiveFaults>;
-    pause(nodes: readonly string[], options?: Options<'fault pause'>): Promise<ActiveFaults>;
+    pause(nodes: readonly string[], options?: CallOptions): Promise<ActiveFaults>;
     /** Also heals the network. */
     heal(options?: Options<'fault heal'>): Promise<ActiveFaults>;
   };

@@ -50,6 +50,8 @@ export interface LibraryType {
 }
 
 export type Fields = Readonly<Record<string, Field>>;
+// oxlint-disable-next-line typescript/no-generated-empty-object-type -- It must have no keys, not even an index.
+export type NoFields = Record<never, never>;
 export type Values<Of extends Fields> = { readonly [Key in keyof Of]: Of[Key]['initial'] };
 
 export function isText(value: unknown): value is string {
@@ -193,7 +195,7 @@ interface Definition<Arguments extends Fields, Options extends Fields> {
   readonly arguments?: Arguments;
   readonly options?: Options;
   /** Returns the problem of a request whose values are valid only by themselves. */
-  check?(this: void, request: Values<Arguments & Options>): string | false;
+  readonly check?: (request: Values<Arguments & Options>) => string | false;
   /** Valid command lines, shown in the help. */
   readonly examples?: readonly string[];
   /** Shows the live progress view if the terminal supports it. */
@@ -208,16 +210,14 @@ interface Definition<Arguments extends Fields, Options extends Fields> {
 
 export type Spec = Traits & Definition<Fields, Fields>;
 
-type None = Record<never, never>;
-
 /** An operation that has neither a command nor fields is declared by its traits alone. */
 export function defineOperation<
   const Own extends Traits,
-  Arguments extends Fields = None,
-  Options extends Fields = None,
+  Arguments extends Fields = NoFields,
+  Options extends Fields = NoFields,
 >(
   traits: Own,
   definition: Definition<Arguments, Options>,
 ): Own & { readonly arguments: Arguments; readonly options: Options } {
-  return { arguments: {}, options: {}, ...traits, ...definition } as never;
+  return { arguments: {} as Arguments, options: {} as Options, ...traits, ...definition };
 }

@@ -2,7 +2,7 @@
 import { accessSpecs } from './access/spec.ts';
 import { applySpecs } from './apply/spec.ts';
 import { copySpecs } from './copies/spec.ts';
-import type { Fields, Spec, Traits, Values } from './define.ts';
+import type { Fields, NoFields, Spec, Traits, Values } from './define.ts';
 import { diskSpecs } from './disk/spec.ts';
 import { faultSpecs } from './fault/spec.ts';
 import { helpSpecs, hostSpecs } from './host/spec.ts';
@@ -56,7 +56,7 @@ type FieldsOf<Name extends CallName> = Declared[Name extends `${infer Own extend
   ? Own
   : Name & keyof Declared] extends { arguments: infer Arguments extends Fields; options: infer Options extends Fields }
   ? Arguments & Options
-  : Record<never, never>;
+  : NoFields;
 
 /** A request with every field of its spec. */
 export type OptionsOf<Name extends CallName> = Values<FieldsOf<Name>>;

@@ -19,7 +19,7 @@ import { forwardsAgent } from '../../core/spec/sessions.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { announceLostHandlers, trackHandlers } from '../../engine/provision/lost-handlers.ts';
 import type { AnsibleCommand } from '../../ports/provision.ts';
-import { findRefused, type NetworkLog, readNetworkLog } from '../inspect/logs.ts';
+import { findRefused, type NetworkLog } from '../inspect/logs.ts';
 import { findSubject, type LabQueries } from './ansible-subject.ts';
 import { checkGuests, findTargets, type PlayedNodes } from './ansible-targets.ts';
 import { maxCapturedCharacters, OutputTail } from './exec.ts';
@@ -98,7 +98,7 @@ export async function runAnsible(
   await guestsReady;
   if (!ended.ok) return ended;
   const { exitCode } = ended.value;
-  const { report, handlers } = await readReport(ended.value.report, targets.hosts, lab);
+  const { report, handlers } = readReport(ended.value.report, targets.hosts, lab);
   const lostHandlers = await findLostHandlers(lab, {
     ...handlers,
     vms: targets.vms ?? [],
@@ -157,11 +157,11 @@ async function readRefused(lab: LabAccess, startedAt: string | undefined): Promi
 }
 
 /** The plugin has shown its own warnings. */
-async function readReport(
+function readReport(
   text: string,
   hosts: AnsibleCommand['hosts'],
   { events }: LabAccess,
-): Promise<{ readonly report: PlaybookReport; readonly handlers: HandlerOutcomes }> {
+): { readonly report: PlaybookReport; readonly handlers: HandlerOutcomes } {
   const reader = new ReportReader();
   for (const line of text.split('\n'))
     if (line !== '' && reader.read(line) === null) events.emit({ kind: 'note', text: line });

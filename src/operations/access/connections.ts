@@ -1,12 +1,9 @@
 // Operations that let other tools reach the nodes: the SSH configuration, the Ansible inventory and host names.
-import { homedir, userInfo } from 'node:os';
-import { join } from 'node:path';
 import type { OperationContext } from '../../api/context.ts';
 import type { SshConfigPorts } from '../../api/guest-access.ts';
 import { lastManifestPath, loadManifest, readExtraHosts } from '../../api/manifest.ts';
 import { userSshConfig } from '../../api/user-ssh-config.ts';
 import type { AnsibleHost } from '../../core/ansible/connections.ts';
-import { attempt } from '../../core/base/primitives.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath, type LabHost, type SshConfigHost } from '../../core/guest/ssh.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';

@@ -1,7 +1,6 @@
 // Access to existing guests: finds nodes, runs built-in scripts in them and maintains the SSH configuration.
 // Only the first login after `--no-wait`, or after the end of the lab's service, takes the lock.
 import type { GuestAccess, NodeQuery, SshConfigPorts } from '../../api/guest-access.ts';
-import type { NodeName, Uuid } from '../../core/base/primitives.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { all, fail, type Failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import {
@@ -16,7 +15,7 @@ import { selectNodes, sortedNodeRecords } from '../../core/plan/desired.ts';
 import { vmRefusals } from '../../core/plan/vm-conditions.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
 import { forwardsAgent, hasAutoPorts, usesLoginShell } from '../../core/spec/sessions.ts';
-import { namesOf, type PortForward } from '../../core/spec/spec.ts';
+import { namesOf } from '../../core/spec/spec.ts';
 import type { LabRecord, LabState, NodeRecord, RegistrationStatus } from '../../core/state/model.ts';
 import { sendGitSettings } from '../../engine/checkouts/copy.ts';
 import { type BestEffortState, readBestEffortState, registrationStatus } from '../../engine/inspect/state.ts';
@@ -27,9 +26,7 @@ import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import { requireService } from '../../engine/runtime/service-repair.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
-import type { SshConfigFiles } from '../../ports/host.ts';
-import type { AutoPortList } from '../../ports/network.ts';
-import type { Layout, StateStore } from '../../ports/state.ts';
+import type { Layout } from '../../ports/state.ts';
 
 interface FoundNode {
   readonly state: LabState;

@@ -4,7 +4,7 @@ import { type OperationContext, readingStateOnce, withPorts } from '../../api/co
 import type { LabPorts } from '../../api/environment.ts';
 import type { GuestAccess } from '../../api/guest-access.ts';
 import { withNewPorts } from '../../api/new-ports.ts';
-import { selectNodes, selectOptionalNode } from '../../api/node-selection.ts';
+import { selectOptionalNode } from '../../api/node-selection.ts';
 import { withLogin } from '../../api/session-defaults.ts';
 import { forUserSession, withAgent, withAgentOption } from '../../api/user-session.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';

@@ -1,12 +1,12 @@
 // Reads the manifest of a command that applies it, and chooses how the lab converges: from another lab, the cache or its images.
 import { keepingRehearsal } from '../../api/ansible/rehearsal.ts';
 import { type OperationContext, withPorts } from '../../api/context.ts';
-import type { LabPorts, ReadOnlyPorts } from '../../api/environment.ts';
+import type { LabPorts } from '../../api/environment.ts';
 import { requireUntrackedGuestDirs, withMmapShares } from '../../api/guest-dirs.ts';
 import { withImageUrls } from '../../api/hosted-images.ts';
-import { type AppliedSpecs, loadManifest, loadManifestOrApplied, type ProtectionRequest } from '../../api/manifest.ts';
+import { type AppliedSpecs, loadManifest, loadManifestOrApplied } from '../../api/manifest.ts';
 import { requireProjectShares } from '../../api/moved-shares.ts';
-import { type NodesRequest, selectNodes } from '../../api/node-selection.ts';
+import { selectNodes } from '../../api/node-selection.ts';
 import { requireNothingPending } from '../../api/pending-protection.ts';
 import { loadProvisioning, readProvisioning, readSteps } from '../../api/provisioning.ts';
 import { usesCache } from '../../core/copy/cache-setting.ts';
@@ -14,13 +14,11 @@ import { ok, type Result } from '../../core/errors/result.ts';
 import { foldNotices, formatNotice, type Notice } from '../../core/manifest/diagnostics.ts';
 import { expandGroups } from '../../core/manifest/groups.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
-import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { renderSavedManifest } from '../../core/manifest/render.ts';
 import { droppedOverrideNotices } from '../../core/plan/image-override.ts';
 import type { PlannedCommand, PlanSource } from '../../core/plan/model.ts';
 import { cargoRepairStep, cargoWarnings, withCargoRepair } from '../../core/provision/cargo-repair.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
-import type { MissingImage } from '../../core/report/schemas.ts';
 import { has9pShares } from '../../core/shares/model.ts';
 import { describeMissingMmap } from '../../core/shares/semantics.ts';
 import { labPaths } from '../../core/state/paths.ts';
@@ -30,7 +28,6 @@ import type { ChangeResult } from '../implement.ts';
 import type { OptionsOf } from '../specs.ts';
 import { converge, type Prefetch, previewRecreate, startPrefetch } from './converge.ts';
 import { withAcceptedAccess } from './host-access.ts';
-import type { CheckedPlan } from './plan.ts';
 import { provisionSteps } from './provision.ts';
 
 type ApplyRequest = OptionsOf<'resize'> | OptionsOf<'reload'> | OptionsOf<'up'> | Omit<OptionsOf<'recreate'>, 'dryRun'>;

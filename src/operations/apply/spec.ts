@@ -25,7 +25,6 @@ import {
   ignoresProtection,
   image,
   manifestFile,
-  node,
   nodeList,
   nodes,
   parallel,

@@ -1,12 +1,10 @@
 // Collects what the key of a template covers, for `up --cache` and `plan --cache`.
 import type { StepFiles } from '../../api/provisioning.ts';
 import type { NodeName } from '../../core/base/primitives.ts';
-import type { ShareFiles } from '../../core/copy/shares.ts';
-import { type PlaybookInputs, templateKey, type WantedKey } from '../../core/copy/template-key.ts';
+import { templateKey, type WantedKey } from '../../core/copy/template-key.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import type { Plan } from '../../core/plan/model.ts';
-import type { Provisioning } from '../../core/provision/model.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
 import type { PreflightResult } from '../../engine/preflight/findings.ts';
 import { checkSteps } from '../../engine/provision/preflight.ts';

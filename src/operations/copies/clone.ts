@@ -7,7 +7,7 @@ import { hasWritableShare } from '../../core/shares/access.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { requireCopyable } from '../../engine/checkouts/copy.ts';
 import { requireState } from '../../engine/runtime/mutation.ts';
-import type { EnginePorts, RunOptions } from '../../engine/runtime/ports.ts';
+import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { LabRequest } from '../specs.ts';
 import { createCopy, type LabCopyRequest, startCopy } from './copy.ts';
 import { freezeLab } from './freeze.ts';

@@ -7,7 +7,7 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { firmwareMissing } from '../../engine/inspect/firmware.ts';
-import type { EnginePorts, RunOptions } from '../../engine/runtime/ports.ts';
+import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { Archives, ArchiveTransfer } from '../../ports/archives.ts';
 import type { HostFeatures } from '../../ports/backend.ts';
 import type { LabRequest } from '../specs.ts';

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { copyPasswords } from '../../api/adapters.ts';
 import { findRehearsal, markRehearsal, rehearsalPath } from '../../api/ansible/rehearsal.ts';
 import { acceptedAccess, directories } from '../../api/compose.ts';
-import { type OperationContext, withPorts } from '../../api/context.ts';
+import type { OperationContext } from '../../api/context.ts';
 import { labAt, type LabPorts } from '../../api/environment.ts';
 import { loadManifest } from '../../api/manifest.ts';
 import { findProject, readLabs } from '../../api/selection/selection.ts';

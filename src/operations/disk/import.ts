@@ -18,7 +18,6 @@ import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { LabRequest } from '../specs.ts';
 import {
   type DiskChange,
-  type DiskRequest,
   inspectDiskImage,
   previewDiskChange,
   requireDiskIdle,

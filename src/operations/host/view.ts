@@ -1,9 +1,4 @@
-import { displaySize, oneLine } from '../../core/base/text.ts';
-import type { DoctorReport, SetUpHostReport } from '../../core/report/reports.ts';
-import type { DiskListReport } from '../../core/report/schemas.ts';
-import type { SnapshotListReport } from '../../core/report/snapshots.ts';
-import { failureJson, formatCommand, type InvocationOptions } from '../../ui/errors.ts';
-import { colorize, formatTable, formatTime, type Terminal } from '../../ui/format.ts';
+import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { success } from '../../ui/outcomes.ts';
 import type { Views } from '../render.ts';
 import { bootOutcome, doctorJson, doctorText } from './doctor-view.ts';

@@ -1,5 +1,5 @@
 // Operations that check and prepare the host.
-import { type OperationContext, withPorts } from '../../api/context.ts';
+import type { OperationContext } from '../../api/context.ts';
 import { bootCheckImage } from '../../api/default-image.ts';
 import type { LabPorts } from '../../api/environment.ts';
 import { isAbsentManifest, loadManifest } from '../../api/manifest.ts';
@@ -7,7 +7,7 @@ import { vagrantfileNameIn } from '../../api/selection/selection.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest, ManifestLocation } from '../../core/manifest/loaded.ts';
 import type { BootReport } from '../../core/report/boot-check.ts';
-import type { DoctorReport, SetUpHostReport } from '../../core/report/reports.ts';
+import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { inLab } from '../implement.ts';
 import type { LabRequest } from '../specs.ts';

@@ -2,19 +2,11 @@
 import { type OperationContext, withPorts } from '../../api/context.ts';
 import { withImageUrls } from '../../api/hosted-images.ts';
 import { loadManifest } from '../../api/manifest.ts';
-import { selectNode } from '../../api/node-selection.ts';
 import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
-import type { CacheCleanup, ImageAvailability, ImageListing, StoredImage } from '../../core/image/records.ts';
+import type { ImageAvailability, StoredImage } from '../../core/image/records.ts';
 import { expandChecksum, isChecksum } from '../../core/image/selector.ts';
-import type {
-  FetchRequest,
-  ImageStore,
-  ImageUpdate,
-  ImportRequest,
-  PruneRequest,
-  RemoveRequest,
-} from '../../ports/images.ts';
+import type { FetchRequest, ImageStore, ImageUpdate, ImportRequest } from '../../ports/images.ts';
 import type { OptionsOf } from '../specs.ts';
 
 type Arch = StoredImage['arch'];

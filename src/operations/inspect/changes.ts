@@ -1,7 +1,7 @@
 // `paddock changes`: records guests, and compares them with their records.
 import { Mutex } from 'async-mutex';
 import { nearestName } from '../../core/base/text.ts';
-import { type CompareOptions, compareRecords } from '../../core/changes/compare.ts';
+import { compareRecords } from '../../core/changes/compare.ts';
 import { unreadDirectories } from '../../core/changes/noise.ts';
 import { recordNamePattern, type SystemRecord, unreadSections } from '../../core/changes/record.ts';
 import type { ChangesReport, NodeChanges } from '../../core/changes/report.ts';

@@ -25,7 +25,7 @@ import {
   requireFreeSpace,
 } from '../../engine/preflight/saved-vm.ts';
 import { checkNodeFiles } from '../../engine/preflight/storage.ts';
-import type { EnginePorts, RunOptions } from '../../engine/runtime/ports.ts';
+import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import { inspectDisks } from '../../engine/steps/disks.ts';
 import { flushGuest } from '../../engine/steps/saved-vm.ts';
 import type { LabRequest } from '../specs.ts';

@@ -7,7 +7,6 @@ import {
   snapshotActions,
   type SnapshotGrant,
 } from '../../core/plan/authorize-snapshot.ts';
-import type { ManifestProtection } from '../../core/plan/authorize-state.ts';
 import type { Evidence } from '../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { deletionLines, type SnapshotListReport, snapshotListReport } from '../../core/report/snapshots.ts';
@@ -27,7 +26,7 @@ import {
   runMutation,
   verifyState,
 } from '../../engine/runtime/mutation.ts';
-import type { EnginePorts, RunOptions } from '../../engine/runtime/ports.ts';
+import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import { commandLine, confirmedCommandLine } from '../command-line.ts';
 import type { LabRequest } from '../specs.ts';
 import { executeSnapshotWork } from './operation.ts';

@@ -71,7 +71,7 @@ function operationOptions() {
     const common = optionFields(name).filter(([option, field]) => shared.get(option) === field);
     const own = optionFields(name).filter(([option, field]) => shared.get(option) !== field);
     const key = /\W/u.test(name) ? `'${name}'` : name;
-    const picked = `${key}: Pick<SharedOptions, ${common.map(([option]) => `'${option}'`).join(' | ') || 'never'}>`;
+    const picked = `${key}: Pick<SharedOptions, ${common.map(([option]) => `'${option}'`).join(' | ')}>`;
     if (own.length === 0) return [`${picked};`];
     return [common.length === 0 ? `${key}: {` : `${picked} & {`, ...indent(own.flatMap(member)), '};'];
   });

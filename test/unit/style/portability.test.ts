@@ -11,7 +11,8 @@ function filesMatching(pattern: RegExp) {
 
 test('only the Linux modules mention /proc on the host', () => {
   // Guests always run Linux.
-  const aboutGuests = /^(core\/(guest|changes|shares)\/|core\/errors\/manifest\.ts$|operations\/host\/boot-check\/steps\.ts$)/u;
+  const aboutGuests =
+    /^(core\/(guest|changes|shares)\/|core\/errors\/manifest\.ts$|operations\/host\/boot-check\/steps\.ts$)/u;
   const inAdvice = ['core/errors/state.ts', 'operations/inspect/adopt.ts'];
   const others = filesMatching(/\/proc\b/u).filter((path) => !aboutGuests.test(path) && !inAdvice.includes(path));
   expect(others).toEqual([
