@@ -2,6 +2,7 @@
 # Copies the variables of an interactive login shell. The command does not run in that shell, so a start-up file cannot
 # reach its streams, its arguments or its directory.
 # Global BASH_VERSION: set if Bash runs this text.
+# Global PADDOCK_HOOKS: the result of paddock_prompt_hooks. A user may have exported REPLY.
 # Global PWD: the directory of the command.
 # Global SHELL: the login shell, from the SSH server.
 
@@ -29,17 +30,14 @@ paddock_login() {
 # Debian's start-up files ask these two questions before each loads the completions, which takes most of their time.
 # Real answers would need POSIX mode, or a shell that has already read the files.
 paddock_skip_completions() {
-  # shellcheck disable=SC2317,SC2329,SC3044
-  shopt() {
+  eval 'shopt() {
     case $* in "-oq posix") return 0 ;; "-q progcomp") return 1 ;; esac
     builtin shopt "$@"
-  }
-  # shellcheck disable=SC3045
-  export -f shopt
+  }; export -f shopt'
 }
 
 # Usage: paddock_prompt_hooks REDIRECTION
-# Sets the caller's variable hooks to shell text.
+# Returns shell text in PADDOCK_HOOKS.
 # Tools such as direnv and mise set a directory's variables before each prompt, so the login shell must run those hooks.
 # Every shell has to parse the text, so the part for one shell is an argument of eval. The history has not been read,
 # so a hook must not save it. The handlers of an event in fish ignore redirections, so that of direnv runs first.
@@ -47,7 +45,7 @@ paddock_skip_completions() {
 paddock_prompt_hooks() {
   local in_bash='set +e; enable -n history; history() { :; }; for _p in "${PROMPT_COMMAND[@]}"; do eval "$_p"; done'
   local in_zsh='unset HISTFILE; for _p in precmd $precmd_functions; do typeset -f $_p && $_p; done'
-  hooks=" set +u; test \"\$PWD\" = \"\$PADDOCK_PWD\" || cd \"\$PADDOCK_PWD\" $1;
+  PADDOCK_HOOKS=" set +u; test \"\$PWD\" = \"\$PADDOCK_PWD\" || cd \"\$PADDOCK_PWD\" $1;
     test -n \"\$BASH_VERSION\" && eval '$in_bash' $1;
     test -n \"\$ZSH_VERSION\" && eval '$in_zsh' $1;
     test -n \"\$FISH_VERSION\" && functions -q __direnv_export_eval && __direnv_export_eval $1;
@@ -65,6 +63,7 @@ paddock_variables() {
   report=" exec /bin/sh -c \"$dump\""
   export PADDOCK_PWD="$PWD"
   paddock_prompt_hooks "2>/proc/$pid/fd/1"
+  hooks=$PADDOCK_HOOKS
   if [ -n "$BASH_VERSION" ]; then
     # This shell can read the list of another Bash, which saves a process.
     hooks="$hooks test -n \"\$BASH_VERSION\" && eval \"set -o posix; $dump\" ||"
