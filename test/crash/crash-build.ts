@@ -24,9 +24,14 @@ const common = {
 const composing = (composer: string): Plugin => ({
   name: 'composing',
   setup(plan) {
-    plan.onResolve({ filter: /\/compose\.ts$/ }, (found) =>
-      found.importer.endsWith('/api/open-context.ts') ? { path: join(checkout, 'test/crash', composer) } : undefined,
-    );
+    let isReplaced = false;
+    plan.onResolve({ filter: /\/compose\.ts$/ }, ({ importer }) => {
+      if (!importer.endsWith('/operations/open-context.ts')) return undefined;
+      isReplaced = true;
+      return { path: join(checkout, 'test/crash', composer) };
+    });
+    // Without the wrapper, a command has no crash points, and a test of every point would pass.
+    plan.onEnd(() => ({ errors: isReplaced ? [] : [{ text: `the build does not use ${composer}` }] }));
     plan.onResolve({ filter: /\/live-view\.tsx$/ }, (found) => ({ path: found.path, external: true }));
   },
 });
