@@ -179,6 +179,7 @@ export const hostChange = { ...hostQuery, changes: 'host' } as const;
 export const clientQuery = { ...query, runsOn: 'client' } as const;
 export const clientChange = { ...clientQuery, changes: 'host' } as const;
 export const session = { ...query, changes: 'guest', runsOn: 'both' } as const;
+export const sharedQuery = { ...query, runsOn: 'both' } as const;
 export const labChange = { ...query, changes: 'lab' } as const;
 export const recordedChange = { ...labChange, history: recorded } as const;
 export const copy = { ...labChange, history: { ...recorded, omits: 'other side' } } as const;
@@ -187,7 +188,9 @@ export const stoppingChange = { ...nodeChange, history: { ...recorded, stopsVms:
 export const discardingChange = { ...stoppingChange, discards: true } as const;
 export const upload = { direction: 'upload', field: 'file' } as const;
 
-interface Definition<Arguments extends Fields, Options extends Fields> {
+/** It may add the traits on which no type depends. */
+interface Definition<Arguments extends Fields, Options extends Fields>
+  extends Partial<Omit<Traits, 'changes' | 'runsOn' | 'history'>> {
   /** One line, for `--help`. An operation without it is no command. */
   readonly summary?: string;
   /** Additional text for the command's own help page. */

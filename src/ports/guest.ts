@@ -1,15 +1,15 @@
 // The interface through which the engine runs commands in guests and manages SSH keys.
 import type { NodeName, Uuid } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
-import type { GuestScript } from '../core/guest/scripts.ts';
 import type { SessionDefaults, SessionVariables } from '../core/guest/job.ts';
 import type { Lockout } from '../core/guest/lockout.ts';
 import type { ObservedGuest } from '../core/guest/results.ts';
+import type { GuestScript } from '../core/guest/scripts.ts';
 import type { Forwarding } from '../core/guest/session.ts';
-import type { SshConnection } from '../core/guest/ssh.ts';
+import type { ScpCopy, SshConnection } from '../core/guest/ssh.ts';
 import type { WorkdirShare } from '../core/guest/workdir.ts';
-import type { Unprotected } from '../core/shares/upkeep.ts';
 import type { StepEnd, StepLaunch } from '../core/provision/launch.ts';
+import type { Unprotected } from '../core/shares/upkeep.ts';
 import type { ProgramOutput } from './host.ts';
 
 /** Guest access over the system's SSH client. Host keys are always pinned, never trusted on first use. */
@@ -219,14 +219,7 @@ export interface StepRequest {
   readonly onFailedLogin?: () => void;
 }
 
-export interface CopyOptions {
-  readonly direction: 'to_node' | 'from_node';
-  /** Literal paths, without globbing. Host paths are absolute; guest paths may be relative to the user's home. */
-  readonly sources: readonly string[];
-  readonly destination: string;
-  readonly recursive: boolean;
-  /** Keep times and modes. */
-  readonly preserve: boolean;
+export interface CopyOptions extends Omit<ScpCopy, 'progress'> {
   /** `auto` shows progress on a terminal. */
   readonly progress: 'auto' | 'never';
   readonly signal: AbortSignal;

@@ -227,10 +227,11 @@ export const safeCommandBytes = 7_900;
 
 export interface ScpCopy {
   readonly direction: 'to_node' | 'from_node';
-  /** Host paths are absolute. A relative guest path starts wherever the login shell leaves the SFTP server. */
+  /** Literal paths, without globbing. Host paths are absolute. A relative guest path starts wherever the login shell leaves the SFTP server. */
   readonly sources: readonly string[];
   readonly destination: string;
   readonly recursive: boolean;
+  /** Keep times and modes. */
   readonly preserve: boolean;
   readonly progress: boolean;
 }

@@ -1,33 +1,25 @@
 // State transitions for opening and closing an operation (one run of a mutating command) and for the state lock.
 import type { Instant, NodeName, Uuid } from '../base/primitives.ts';
-import type { Action, Authorized, MutatingCommand } from '../plan/actions.ts';
+import type { Action, Authorized } from '../plan/actions.ts';
 import {
-  type CommandArguments,
-  type ReplacementInstance,
-  type LabRecord,
   type Fence,
   type FenceOwner,
+  type LabRecord,
+  type LabState,
   type NodeRecord,
   type Operation,
   type OperationStatus,
   recordEvent,
   type Recreation,
-  type LabState,
+  type ReplacementInstance,
   type StepRecord,
 } from './model.ts';
-import { updateInstance, supersedeInstance, markStopped } from './nodes.ts';
+import { markStopped, supersedeInstance, updateInstance } from './nodes.ts';
 import type { OperationStep } from './permits.ts';
 import type { ProcessIdentity } from './process-identity.ts';
 import { findInstance } from './queries.ts';
 
-interface NewOperation {
-  readonly id: Uuid;
-  readonly command: MutatingCommand;
-  readonly startedAt: Instant;
-  readonly manifest: Operation['manifest'];
-  readonly planHash: string | null;
-  readonly scope: readonly NodeName[];
-  readonly asked?: CommandArguments;
+interface NewOperation extends Omit<Operation, 'status' | 'endedAt' | 'steps'> {
   readonly steps: readonly OperationStep<Authorized<Action>>[];
 }
 

@@ -12,6 +12,7 @@ import {
   query,
   required,
   session,
+  sharedQuery,
   text,
 } from '../define.ts';
 import { changeAsRoot, guestParallel, image, manifestFile, node, nodes, optionalNode } from '../fields.ts';
@@ -45,7 +46,6 @@ export function readGuestPort(given: string | null, defaultProtocol: 'tcp' | 'ud
 export const accessSpecs = {
   ssh: defineOperation(session, {
     summary: 'Open a shell or run an interactive command on a node',
-
     arguments: {
       node: optionalNode('Node name, before -- (default: the control node)'),
       command: list('command', 'Quoted shell command, or a program and its arguments'),
@@ -86,7 +86,6 @@ export const accessSpecs = {
   }),
   'ansible-playbook': defineOperation(session, {
     summary: 'Run a playbook on the nodes instead of your servers',
-
     ...ansible,
     examples: [
       'paddock ansible-playbook -i production deploy.yml --tags web --diff',
@@ -95,7 +94,6 @@ export const accessSpecs = {
   }),
   ansible: defineOperation(session, {
     summary: 'Run an ad hoc Ansible command on the nodes',
-
     ...ansible,
     examples: ['paddock ansible all -m ping', 'paddock ansible web -b -a uptime'],
   }),
@@ -112,7 +110,6 @@ export const accessSpecs = {
   }),
   cp: defineOperation(session, {
     summary: 'Copy files between the host and a node',
-
     arguments: { paths: required(list('path', 'Sources, then the destination; use NODE:PATH for one side')) },
     options: {
       recursive: flag('Copy directories recursively', { short: 'r' }),
@@ -142,15 +139,12 @@ export const accessSpecs = {
     },
     examples: ['paddock port 8080', 'paddock port db 5432', 'paddock port db 5353/udp', 'paddock port db --json'],
   }),
-  tunnel: defineOperation(
-    { ...query, runsOn: 'both' },
-    {
-      summary: "Bring a remote lab's port forwards to this machine",
-      details: 'Listens on 127.0.0.1 until you press Ctrl-C, and reconnects. Carries only TCP.',
-      arguments: { nodes },
-      examples: ['paddock tunnel', 'paddock tunnel db --json'],
-    },
-  ),
+  tunnel: defineOperation(sharedQuery, {
+    summary: "Bring a remote lab's port forwards to this machine",
+    details: 'Listens on 127.0.0.1 until you press Ctrl-C, and reconnects. Carries only TCP.',
+    arguments: { nodes },
+    examples: ['paddock tunnel', 'paddock tunnel db --json'],
+  }),
   proxy: defineOperation(session, {
     summary: 'Open a SOCKS proxy into the lab',
     details:
@@ -168,55 +162,42 @@ export const accessSpecs = {
     },
     examples: ['paddock proxy', 'paddock proxy meta --port 9050'],
   }),
-  'ssh-config': defineOperation(
-    { ...query, runsOn: 'both' },
-    {
-      summary: 'Print or install an OpenSSH configuration for the lab',
-
-      options: {
-        install: flag('Add NODE.LAB names to ~/.ssh/config and keep them up to date'),
-        remove: flag('Remove the Include line'),
-        config: text('path', 'File to edit (default: ~/.ssh/config)', { isPath: true }),
-      },
-      check({ install, remove, config }) {
-        if (install && remove) return '--install cannot be used with --remove';
-        return config !== null && !install && !remove && '--config requires --install or --remove';
-      },
-      examples: ['paddock ssh-config', 'paddock ssh-config --install'],
+  'ssh-config': defineOperation(sharedQuery, {
+    summary: 'Print or install an OpenSSH configuration for the lab',
+    options: {
+      install: flag('Add NODE.LAB names to ~/.ssh/config and keep them up to date'),
+      remove: flag('Remove the Include line'),
+      config: text('path', 'File to edit (default: ~/.ssh/config)', { isPath: true }),
     },
-  ),
-  inventory: defineOperation(
-    { ...query, manifest: 'definitions', runsOn: 'both' },
-    {
-      summary: 'Print an Ansible inventory with connection variables',
-      details: 'Saved output goes stale. For ansible.cfg, use the dynamic inventory paddock-inventory instead.',
-      options: { file: manifestFile('Manifest, or - for stdin (default: the last applied manifest)'), image },
-      examples: ['paddock inventory', 'paddock inventory -f pigsty.yml'],
+    check({ install, remove, config }) {
+      if (install && remove) return '--install cannot be used with --remove';
+      return config !== null && !install && !remove && '--config requires --install or --remove';
     },
-  ),
-  hosts: defineOperation(
-    { ...query, manifest: 'definitions' },
-    {
-      summary: 'Print /etc/hosts entries for the lab',
-
-      options: { file: hostsFile },
-      examples: ['paddock hosts', 'paddock hosts --json'],
-    },
-  ),
-  'hosts install': defineOperation(
-    { ...clientChange, manifest: 'definitions' },
-    {
-      summary: "Add or update the lab's block in /etc/hosts",
-      ...changeAsRoot('hosts install', 'Run it again after changing nodes or their names.', { file: hostsFile, image }),
-    },
-  ),
-  'hosts uninstall': defineOperation(
-    { ...clientChange, lab: 'optional' },
-    {
-      summary: "Remove the lab's block from /etc/hosts",
-      ...changeAsRoot('hosts uninstall', 'Also works after purge.', {}),
-    },
-  ),
+    examples: ['paddock ssh-config', 'paddock ssh-config --install'],
+  }),
+  inventory: defineOperation(sharedQuery, {
+    manifest: 'definitions',
+    summary: 'Print an Ansible inventory with connection variables',
+    details: 'Saved output goes stale. For ansible.cfg, use the dynamic inventory paddock-inventory instead.',
+    options: { file: manifestFile('Manifest, or - for stdin (default: the last applied manifest)'), image },
+    examples: ['paddock inventory', 'paddock inventory -f pigsty.yml'],
+  }),
+  hosts: defineOperation(query, {
+    manifest: 'definitions',
+    summary: 'Print /etc/hosts entries for the lab',
+    options: { file: hostsFile },
+    examples: ['paddock hosts', 'paddock hosts --json'],
+  }),
+  'hosts install': defineOperation(clientChange, {
+    manifest: 'definitions',
+    summary: "Add or update the lab's block in /etc/hosts",
+    ...changeAsRoot('hosts install', 'Run it again after changing nodes or their names.', { file: hostsFile, image }),
+  }),
+  'hosts uninstall': defineOperation(clientChange, {
+    lab: 'optional',
+    summary: "Remove the lab's block from /etc/hosts",
+    ...changeAsRoot('hosts uninstall', 'Also works after purge.', {}),
+  }),
 
   session,
   git: session,

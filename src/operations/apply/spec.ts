@@ -58,89 +58,84 @@ const creation = {
 } as const;
 
 export const applySpecs = {
-  init: defineOperation(
-    { ...clientChange, lab: 'unused' },
-    {
-      summary: 'Create a manifest from a preset, inventory or Vagrantfile',
-      details:
-        'The preset dev has one node that works in this Git checkout. Its manifest goes to the root of the checkout, and also fits your colleagues. The preset web has the nodes web and db. The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. The project gets a lab that is named after its directory. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
-      arguments: {
-        preset: text('preset', `One of ${initPresets.join(', ')} (default: single)`, { choices: initPresets }),
-      },
-      options: {
-        file: manifestFile('File to create (default: ./paddock.yml)'),
-        image: list(
-          'image',
-          'Base image, such as d13 (default: $PADDOCK_IMAGE or u24). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
-        ),
-        cpu: text('count', 'CPUs per node (default: 2, or 1 for local-mini). A large inventory gets 1'),
-        mem: text(
-          'size',
-          'Memory per node (default: 2GiB, 4GiB for dev, or 256MiB for local-mini). A large inventory gets less',
-        ),
-        cidr: text(
-          'network',
-          'Private /24 network for the addresses that Paddock chooses (default: 10.10.10.0/24, which a preset avoids if the host routes it, or 192.168.56.0/24 for a Vagrantfile). An inventory keeps its own if it can',
-        ),
-        private: flag('With dev, give the node its own copy of the checkout instead of sharing it'),
-        from: text(
-          'path',
-          'Convert this inventory, ansible.cfg, Vagrantfile or directory, or the JSON of ansible-inventory --list (- for stdin)',
-        ),
-        rehearsal: toggle(
-          "Give the nodes the addresses of an inventory's servers, skip the tasks that would act on this computer, add a stand-in for Let's Encrypt if a play needs it, and imply --internet packages. A list in --internet extends that, and true or false replaces it (default for a new manifest)",
-          "Let an inventory's playbooks run local tasks, decrypt vaults and reach your real servers and services",
-        ),
-        limit: list('pattern', 'Hosts or groups of the inventory that get a node, as in Ansible'),
-        playbook: list('path', 'Playbook that becomes a manual step (default: site.yml, or the only playbook)'),
-        internet: list(
-          'list',
-          "What an inventory's nodes may reach: packages (with the project's download hosts), names, addresses or URLs, separated by commas; or true or false (default: packages, or true with --no-rehearsal)",
-        ),
-        provider: text('name', 'Provider whose settings are converted: virtualbox or libvirt'),
-        env: list('variable', 'Pass a variable to the Vagrantfile: NAME or NAME=VALUE'),
-      },
-      examples: [
-        'paddock init',
-        'paddock init dev',
-        'paddock init dev --private',
-        'paddock init web',
-        'paddock init --image u24 --cpu 4 --mem 8G',
-        'paddock init trio -f lab.yml',
-        'paddock init --from inventories/production --image d13',
-        'paddock init --from Vagrantfile',
-      ],
+  init: defineOperation(clientChange, {
+    lab: 'unused',
+    summary: 'Create a manifest from a preset, inventory or Vagrantfile',
+    details:
+      'The preset dev has one node that works in this Git checkout. Its manifest goes to the root of the checkout, and also fits your colleagues. The preset web has the nodes web and db. The presets single and meta have one node, dual has two, trio three and full four. Run up to create them. Never overwrites a file that you wrote or edited. The project gets a lab that is named after its directory. --from lists what it could not keep, and exits with 5 if the lab behaves differently. An inventory is only read. A second run with other options rewrites an unedited manifest, and otherwise prints the entries that the manifest lacks. A Vagrantfile runs as a program with your rights. It needs Ruby, which setup installs in a directory with a Vagrantfile.',
+    arguments: {
+      preset: text('preset', `One of ${initPresets.join(', ')} (default: single)`, { choices: initPresets }),
     },
-  ),
-  validate: defineOperation(
-    { ...clientQuery, lab: 'incidental', manifest: 'definitions' },
-    {
-      summary: 'Check the manifest and show the resolved nodes',
-
-      options: { file, image },
-      examples: ['paddock validate', 'paddock validate -f lab.yml --json'],
+    options: {
+      file: manifestFile('File to create (default: ./paddock.yml)'),
+      image: list(
+        'image',
+        'Base image, such as d13 (default: $PADDOCK_IMAGE or u24). For a Vagrantfile, it replaces every box, and BOX=IMAGE replaces one',
+      ),
+      cpu: text('count', 'CPUs per node (default: 2, or 1 for local-mini). A large inventory gets 1'),
+      mem: text(
+        'size',
+        'Memory per node (default: 2GiB, 4GiB for dev, or 256MiB for local-mini). A large inventory gets less',
+      ),
+      cidr: text(
+        'network',
+        'Private /24 network for the addresses that Paddock chooses (default: 10.10.10.0/24, which a preset avoids if the host routes it, or 192.168.56.0/24 for a Vagrantfile). An inventory keeps its own if it can',
+      ),
+      private: flag('With dev, give the node its own copy of the checkout instead of sharing it'),
+      from: text(
+        'path',
+        'Convert this inventory, ansible.cfg, Vagrantfile or directory, or the JSON of ansible-inventory --list (- for stdin)',
+      ),
+      rehearsal: toggle(
+        "Give the nodes the addresses of an inventory's servers, skip the tasks that would act on this computer, add a stand-in for Let's Encrypt if a play needs it, and imply --internet packages. A list in --internet extends that, and true or false replaces it (default for a new manifest)",
+        "Let an inventory's playbooks run local tasks, decrypt vaults and reach your real servers and services",
+      ),
+      limit: list('pattern', 'Hosts or groups of the inventory that get a node, as in Ansible'),
+      playbook: list('path', 'Playbook that becomes a manual step (default: site.yml, or the only playbook)'),
+      internet: list(
+        'list',
+        "What an inventory's nodes may reach: packages (with the project's download hosts), names, addresses or URLs, separated by commas; or true or false (default: packages, or true with --no-rehearsal)",
+      ),
+      provider: text('name', 'Provider whose settings are converted: virtualbox or libvirt'),
+      env: list('variable', 'Pass a variable to the Vagrantfile: NAME or NAME=VALUE'),
     },
-  ),
-  plan: defineOperation(
-    { ...query, lab: 'optional', manifest: 'files', pointsOut: 'earlier labs' },
-    {
-      summary: 'Preview the changes needed to match the manifest',
-
-      arguments: { nodes },
-      options: {
-        file,
-        image,
-        cache: cacheOf('Show which steps up or recreate would take from the cache'),
-        fromLab: text('lab', 'Show what up --from would copy and run', {
-          long: 'from',
-          doc: 'Shows what `up` would copy and run with this option.',
-        }),
-        exitCode: cliOnly(flag('Exit with status 10 if changes are pending')),
-        ignoresProtection,
-      },
-      examples: ['paddock plan', 'paddock plan node-1 --json', 'paddock plan --exit-code'],
+    examples: [
+      'paddock init',
+      'paddock init dev',
+      'paddock init dev --private',
+      'paddock init web',
+      'paddock init --image u24 --cpu 4 --mem 8G',
+      'paddock init trio -f lab.yml',
+      'paddock init --from inventories/production --image d13',
+      'paddock init --from Vagrantfile',
+    ],
+  }),
+  validate: defineOperation(clientQuery, {
+    lab: 'incidental',
+    manifest: 'definitions',
+    summary: 'Check the manifest and show the resolved nodes',
+    options: { file, image },
+    examples: ['paddock validate', 'paddock validate -f lab.yml --json'],
+  }),
+  plan: defineOperation(query, {
+    lab: 'optional',
+    manifest: 'files',
+    pointsOut: 'earlier labs',
+    summary: 'Preview the changes needed to match the manifest',
+    arguments: { nodes },
+    options: {
+      file,
+      image,
+      cache: cacheOf('Show which steps up or recreate would take from the cache'),
+      fromLab: text('lab', 'Show what up --from would copy and run', {
+        long: 'from',
+        doc: 'Shows what `up` would copy and run with this option.',
+      }),
+      exitCode: cliOnly(flag('Exit with status 10 if changes are pending')),
+      ignoresProtection,
     },
-  ),
+    examples: ['paddock plan', 'paddock plan node-1 --json', 'paddock plan --exit-code'],
+  }),
   up: defineOperation(creation, {
     summary: 'Create, start and provision the nodes in the manifest',
     details:
@@ -176,133 +171,124 @@ export const applySpecs = {
     ],
     showsProgress: true,
   }),
-  provision: defineOperation(
-    { ...labChange, manifest: 'files' },
-    {
-      summary: 'Run the pending steps of the manifest, or a script',
-      details:
-        'The steps are in vm_provision. After a step fails, read its output with logs --source provision, correct it, and run provision again, which continues at that step. A finished step runs again only with --step, or if its rerun setting asks for that. After --, options for Ansible apply to one run of the playbook that --step names, and that run is not recorded. A script that is given with --script runs on the nodes in parallel, and is not recorded.',
-      arguments: { nodes },
-      options: {
-        file,
-        image,
-        step: text('name', 'Run only this step, even if it has run before'),
-        args: {
-          ...internal<readonly string[]>([]),
-          library: types.list,
-          doc: "Further arguments for the playbook of `step`. Such a run leaves the step's record unchanged.",
-        },
-        markDone: flag('With --step, record the step as done without running it'),
-        script: cliOnly(
-          text('file', 'Script, or - for stdin; its shebang line selects the interpreter', {
-            selects: 'provision --script',
-          }),
-        ),
-        timeout: cliOnly(text('time', 'Time limit of the script, such as 90s or 10m (default: 1h)')),
-        sudo: cliOnly(flag('Run the script as root')),
-        yes,
-        parallel: guestParallel,
-        /** The playbook of `step` may use the terminal of this process. */
-        terminal: internal(false),
+  provision: defineOperation(labChange, {
+    manifest: 'files',
+    summary: 'Run the pending steps of the manifest, or a script',
+    details:
+      'The steps are in vm_provision. After a step fails, read its output with logs --source provision, correct it, and run provision again, which continues at that step. A finished step runs again only with --step, or if its rerun setting asks for that. After --, options for Ansible apply to one run of the playbook that --step names, and that run is not recorded. A script that is given with --script runs on the nodes in parallel, and is not recorded.',
+    arguments: { nodes },
+    options: {
+      file,
+      image,
+      step: text('name', 'Run only this step, even if it has run before'),
+      args: {
+        ...internal<readonly string[]>([]),
+        library: types.list,
+        doc: "Further arguments for the playbook of `step`. Such a run leaves the step's record unchanged.",
       },
-      check({ args, step, markDone, script, timeout, sudo }) {
-        if (script !== null) return (step !== null || markDone) && 'provision takes --script or --step, not both';
-        if (sudo || timeout !== null)
-          return '--sudo and --timeout need --script FILE; a step has its own sudo and timeout';
-        if (args.length > 0 && (step === null || markDone))
-          return "Ansible's arguments need --step NAME, without --mark-done";
-        return markDone && step === null && 'name the step to mark as done';
-      },
-      examples: [
-        'paddock provision',
-        'paddock provision --step config standby',
-        'paddock provision --step site -- --tags web --check',
-        'paddock provision --script setup.sh',
-        'paddock provision --script setup.sh --sudo meta node-1',
-      ],
-      showsProgress: true,
+      markDone: flag('With --step, record the step as done without running it'),
+      script: cliOnly(
+        text('file', 'Script, or - for stdin; its shebang line selects the interpreter', {
+          selects: 'provision --script',
+        }),
+      ),
+      timeout: cliOnly(text('time', 'Time limit of the script, such as 90s or 10m (default: 1h)')),
+      sudo: cliOnly(flag('Run the script as root')),
+      yes,
+      parallel: guestParallel,
+      /** The playbook of `step` may use the terminal of this process. */
+      terminal: internal(false),
     },
-  ),
-  'provision --script': defineOperation(
-    { ...labChange, reportedAs: 'provision' },
-    {
-      /** `script` is an absolute path, or `-` for stdin. */
-      options: { nodes, script: internal('-'), timeoutSeconds: internal(3600), sudo: internal(false), parallel },
+    check({ args, step, markDone, script, timeout, sudo }) {
+      if (script !== null) return (step !== null || markDone) && 'provision takes --script or --step, not both';
+      if (sudo || timeout !== null)
+        return '--sudo and --timeout need --script FILE; a step has its own sudo and timeout';
+      if (args.length > 0 && (step === null || markDone))
+        return "Ansible's arguments need --step NAME, without --mark-done";
+      return markDone && step === null && 'name the step to mark as done';
     },
-  ),
-  reload: defineOperation(
-    { ...stoppingChange, manifest: 'files' },
-    {
-      summary: 'Restart nodes to apply manifest changes, such as a new disk',
-      details:
-        'Adds and detaches data disks and changes NICs, together with any changed sizes. Keeps the data of all disks, and fails if a change requires another command. To add a disk, first append an entry such as { path: /logs, size: 10GiB } to the vm_disks list of the node. A node without vm_disks has a disk at /data, so list { path: /data } too.',
-      arguments: { nodes },
-      options: {
-        shares: flag('Also apply changes to vm_shares, keeping the disks'),
-        file,
-        image,
-        expectPlan,
-        wait: cliOnly(wait),
-        provision,
-        yes,
-        parallel,
-        ignoresProtection,
-      },
-      examples: ['paddock reload', 'paddock reload node-1', 'paddock reload --shares node-1'],
-      showsProgress: true,
+    examples: [
+      'paddock provision',
+      'paddock provision --step config standby',
+      'paddock provision --step site -- --tags web --check',
+      'paddock provision --script setup.sh',
+      'paddock provision --script setup.sh --sudo meta node-1',
+    ],
+    showsProgress: true,
+  }),
+  'provision --script': defineOperation(labChange, {
+    reportedAs: 'provision',
+    /** `script` is an absolute path, or `-` for stdin. */
+    options: { nodes, script: internal('-'), timeoutSeconds: internal(3600), sudo: internal(false), parallel },
+  }),
+  reload: defineOperation(stoppingChange, {
+    manifest: 'files',
+    summary: 'Restart nodes to apply manifest changes, such as a new disk',
+    details:
+      'Adds and detaches data disks and changes NICs, together with any changed sizes. Keeps the data of all disks, and fails if a change requires another command. To add a disk, first append an entry such as { path: /logs, size: 10GiB } to the vm_disks list of the node. A node without vm_disks has a disk at /data, so list { path: /data } too.',
+    arguments: { nodes },
+    options: {
+      shares: flag('Also apply changes to vm_shares, keeping the disks'),
+      file,
+      image,
+      expectPlan,
+      wait: cliOnly(wait),
+      provision,
+      yes,
+      parallel,
+      ignoresProtection,
     },
-  ),
-  resize: defineOperation(
-    { ...nodeChange, manifest: 'files' },
-    {
-      summary: 'Apply CPU, memory and disk size changes',
-      details: 'Resizes running nodes without a restart where possible. Disks can only grow.',
-      arguments: { nodes: nodeList('Node or group names; required without --all') },
-      options: {
-        all: cliOnly(flag('Resize every node whose size differs from the manifest')),
-        restart: flag('Restart the nodes even if a live resize is possible'),
-        file,
-        image,
-        expectPlan,
-        yes,
-        parallel,
-        ignoresProtection,
-      },
-      examples: ['paddock resize node-1', 'paddock resize --all', 'paddock resize --restart node-1'],
-      showsProgress: true,
+    examples: ['paddock reload', 'paddock reload node-1', 'paddock reload --shares node-1'],
+    showsProgress: true,
+  }),
+  resize: defineOperation(nodeChange, {
+    manifest: 'files',
+    summary: 'Apply CPU, memory and disk size changes',
+    details: 'Resizes running nodes without a restart where possible. Disks can only grow.',
+    arguments: { nodes: nodeList('Node or group names; required without --all') },
+    options: {
+      all: cliOnly(flag('Resize every node whose size differs from the manifest')),
+      restart: flag('Restart the nodes even if a live resize is possible'),
+      file,
+      image,
+      expectPlan,
+      yes,
+      parallel,
+      ignoresProtection,
     },
-  ),
-  recreate: defineOperation(
-    { ...discardingChange, manifest: 'files', createsLab: true },
-    {
-      summary: 'Rebuild nodes, erasing their root disks',
-      details:
-        'Keeps persistent disks, unless --delete-persistent is given. Asks for confirmation. With --cache, starts from the last checkpoint before the first edited step. An earlier up --cache or recreate --cache saves the checkpoints, and plan --cache shows which steps would run.',
-      arguments: { nodes },
-      options: {
-        file,
-        image,
-        yes,
-        dryRun,
-        expectPlan,
-        wait: cliOnly(wait),
-        provision,
-        cache: cacheOf('Rebuild from the cache, and save checkpoints while building the rest'),
-        deletePersistent: flag('Also delete the persistent and retained disks of these nodes'),
-        parallel,
-        ignoresProtection,
-      },
-      check: (request) =>
-        request.deletePersistent &&
-        !request.wait &&
-        '--delete-persistent deletes the disks once the new guests are ready, so it cannot be used with --no-wait',
-      examples: [
-        'paddock recreate node-2',
-        'paddock recreate --dry-run',
-        'paddock recreate --yes',
-        'paddock recreate --cache',
-      ],
-      showsProgress: true,
+    examples: ['paddock resize node-1', 'paddock resize --all', 'paddock resize --restart node-1'],
+    showsProgress: true,
+  }),
+  recreate: defineOperation(discardingChange, {
+    manifest: 'files',
+    createsLab: true,
+    summary: 'Rebuild nodes, erasing their root disks',
+    details:
+      'Keeps persistent disks, unless --delete-persistent is given. Asks for confirmation. With --cache, starts from the last checkpoint before the first edited step. An earlier up --cache or recreate --cache saves the checkpoints, and plan --cache shows which steps would run.',
+    arguments: { nodes },
+    options: {
+      file,
+      image,
+      yes,
+      dryRun,
+      expectPlan,
+      wait: cliOnly(wait),
+      provision,
+      cache: cacheOf('Rebuild from the cache, and save checkpoints while building the rest'),
+      deletePersistent: flag('Also delete the persistent and retained disks of these nodes'),
+      parallel,
+      ignoresProtection,
     },
-  ),
+    check: (request) =>
+      request.deletePersistent &&
+      !request.wait &&
+      '--delete-persistent deletes the disks once the new guests are ready, so it cannot be used with --no-wait',
+    examples: [
+      'paddock recreate node-2',
+      'paddock recreate --dry-run',
+      'paddock recreate --yes',
+      'paddock recreate --cache',
+    ],
+    showsProgress: true,
+  }),
 };

@@ -58,7 +58,7 @@ export function exportLab(ports: ExportPorts, request: ExportRequest): Promise<R
 /** An archive cannot hold retained disks, and must not pass for a backup of them. */
 async function requireNoRetainedDisks({ store }: EnginePorts, request: ExportRequest): Promise<Result<unknown>> {
   const state = await store.read();
-  if (!state.ok || state.value === null || request.omitRetained === true) return state;
+  if (!state.ok || state.value === null || request.omitRetained) return state;
   const disks = state.value.retained.map(({ node, path }) => ({ node, path }));
   return disks.length === 0 ? state : fail(failure('export_omits_disks', { disks }));
 }

@@ -47,22 +47,20 @@ export const copySpecs = {
       showsProgress: true,
     },
   ),
-  export: defineOperation(
-    { ...copy, transfer: { direction: 'download', field: 'file' } },
-    {
-      summary: "Write the lab's disks and node definitions to an archive",
-      details:
-        'Pauses running nodes for a moment, and gives the lab a new control key. The archive contains everything that is on the disks.',
-      arguments: { file: archive('Archive to create') },
-      options: {
-        snapshot: text('name', 'Export this snapshot instead of the current disks'),
-        omitRetained: flag('Export a lab that has retained disks, without those disks'),
-        parallel,
-      },
-      examples: ['paddock export lab.tar.gz', 'paddock export lab.tar.gz --snapshot installed'],
-      showsProgress: true,
+  export: defineOperation(copy, {
+    transfer: { direction: 'download', field: 'file' },
+    summary: "Write the lab's disks and node definitions to an archive",
+    details:
+      'Pauses running nodes for a moment, and gives the lab a new control key. The archive contains everything that is on the disks.',
+    arguments: { file: archive('Archive to create') },
+    options: {
+      snapshot: text('name', 'Export this snapshot instead of the current disks'),
+      omitRetained: flag('Export a lab that has retained disks, without those disks'),
+      parallel,
     },
-  ),
+    examples: ['paddock export lab.tar.gz', 'paddock export lab.tar.gz --snapshot installed'],
+    showsProgress: true,
+  }),
   import: defineOperation(
     { ...copy, lab: 'optional', changes: 'nodes', runsOn: 'both', transfer: upload },
     {

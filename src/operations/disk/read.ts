@@ -119,10 +119,7 @@ export async function exportDisk(ports: EnginePorts, request: DiskExportRequest)
 }
 
 /** Finds the node's attached disk at this path, or else the most recently retained disk. */
-function findDisk(
-  state: LabState,
-  { node, path, retained: wantsRetained = false }: DiskExportRequest,
-): Result<ExportedDisk> {
+function findDisk(state: LabState, { node, path, retained: wantsRetained }: DiskExportRequest): Result<ExportedDisk> {
   const selected = selectNodes([node], { nodes: Object.values(state.nodes), skipped: [] });
   if (!selected.ok) return selected;
   const record = state.nodes[node];

@@ -36,7 +36,6 @@ export const faultSpecs = {
   }),
   'fault heal': defineOperation(labChange, {
     summary: 'Remove disk faults, pauses and network faults',
-
     arguments: { nodes },
     examples: ['paddock fault heal', 'paddock fault heal node-1'],
   }),

@@ -1,76 +1,67 @@
 // The operations that check and prepare the host, and the commands that describe Paddock itself.
-import { clientQuery, defineOperation, flag, hostChange, hostQuery, internal, required, text } from '../define.ts';
+import { clientQuery, defineOperation, flag, hostChange, internal, required, sharedQuery, text } from '../define.ts';
 import { archOf, dryRunOf, file, image, yes } from '../fields.ts';
 
 export const shells = ['bash', 'zsh', 'fish'] as const;
 
 export const hostSpecs = {
-  doctor: defineOperation(
-    { ...hostQuery, runsOn: 'both' },
-    {
-      summary: 'Check the host and suggest fixes',
-      details:
-        'With --boot, also creates, tests and destroys a temporary lab. Only the image is kept. If a killed check left its lab, any later doctor removes it.',
-      options: {
-        /** True without a value. */
-        boot: {
-          ...internal<string | boolean>(false),
-          value: '[image]',
-          description: "Test a lab of this image (default: the project's image, or that of init)",
-        },
-        timeout: text('time', 'With --boot, the time limit of each boot, such as 30m (default: vm_boot_timeout)'),
+  doctor: defineOperation(sharedQuery, {
+    lab: 'unused',
+    summary: 'Check the host and suggest fixes',
+    details:
+      'With --boot, also creates, tests and destroys a temporary lab. Only the image is kept. If a killed check left its lab, any later doctor removes it.',
+    options: {
+      /** True without a value. */
+      boot: {
+        ...internal<string | boolean>(false),
+        value: '[image]',
+        description: "Test a lab of this image (default: the project's image, or that of init)",
       },
-      examples: ['paddock doctor', 'paddock doctor --boot', 'paddock doctor --boot el9 --json'],
-      showsProgress: true,
+      timeout: text('time', 'With --boot, the time limit of each boot, such as 30m (default: vm_boot_timeout)'),
     },
-  ),
+    examples: ['paddock doctor', 'paddock doctor --boot', 'paddock doctor --boot el9 --json'],
+    showsProgress: true,
+  }),
   'doctor --boot': defineOperation(hostChange, {
     options: { image: internal<string | null>(null), timeoutSeconds: internal<number | null>(null) },
   }),
-  setup: defineOperation(
-    { ...hostChange, manifest: 'definitions' },
-    {
-      summary: 'Install missing host packages',
-      details:
-        'Includes the tools that the project needs, such as Ansible for a playbook step and Ruby for a Vagrantfile. Asks for confirmation, then runs apt, dnf, pacman or Homebrew, with sudo if needed. If that is not possible, prints the command to run.',
-      options: {
-        file,
-        image,
-        yes,
-        dryRun: dryRunOf('Show the missing tools and the install command'),
-        arch: archOf('Also install the emulator and firmware for amd64 or arm64 (default: vm_arch)'),
-        all: flag('Also install the tools for `image build debian`'),
-      },
-      examples: ['paddock setup --dry-run', 'paddock setup --yes'],
+  setup: defineOperation(hostChange, {
+    manifest: 'definitions',
+    summary: 'Install missing host packages',
+    details:
+      'Includes the tools that the project needs, such as Ansible for a playbook step and Ruby for a Vagrantfile. Asks for confirmation, then runs apt, dnf, pacman or Homebrew, with sudo if needed. If that is not possible, prints the command to run.',
+    options: {
+      file,
+      image,
+      yes,
+      dryRun: dryRunOf('Show the missing tools and the install command'),
+      arch: archOf('Also install the emulator and firmware for amd64 or arm64 (default: vm_arch)'),
+      all: flag('Also install the tools for `image build debian`'),
     },
-  ),
-  completion: defineOperation(
-    { ...clientQuery, lab: 'unused' },
-    {
-      summary: 'Print a shell completion script',
-
-      arguments: {
-        shell: required(
-          text('shell', `One of ${shells.join(', ')}. The scripts pass labs or images to list those names`, {
-            choices: shells,
-          }),
-        ),
-      },
-      examples: ['paddock completion bash', 'paddock completion fish'],
+    examples: ['paddock setup --dry-run', 'paddock setup --yes'],
+  }),
+  completion: defineOperation(clientQuery, {
+    lab: 'unused',
+    summary: 'Print a shell completion script',
+    arguments: {
+      shell: required(
+        text('shell', `One of ${shells.join(', ')}. The scripts pass labs or images to list those names`, {
+          choices: shells,
+        }),
+      ),
     },
-  ),
+    examples: ['paddock completion bash', 'paddock completion fish'],
+  }),
 };
 
 export const helpSpecs = {
   explain: defineOperation(clientQuery, {
     summary: 'Explain an error, warning, label or manifest variable',
-
     arguments: { name: text('name', 'Code, label or variable; omit it to list all names') },
     examples: ['paddock explain', 'paddock explain nodes_removed', 'paddock explain vm_mem', 'paddock explain reload'],
   }),
   version: defineOperation(clientQuery, {
     summary: 'Print the version',
-
     examples: ['paddock version --json'],
   }),
 };

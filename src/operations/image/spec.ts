@@ -35,19 +35,16 @@ const update = {
 export const imageSpecs = {
   'image list': defineOperation(hostQuery, {
     summary: 'List cached images, templates and images that can be pulled',
-
     examples: ['paddock image list', 'paddock image list --json'],
   }),
   'image info': defineOperation(hostQuery, {
     summary: 'Show the source, digest and size of an image',
-
     arguments: { selector: required(text('image', imageHelp)) },
     options: { arch },
     examples: ['paddock image info u24'],
   }),
   'image pull': defineOperation(hostChange, {
     summary: 'Download images that are not in the cache',
-
     arguments: { selectors },
     options: { arch },
     examples: ['paddock image pull u24', 'paddock image pull debian:13 rocky9 --arch arm64'],
@@ -56,41 +53,32 @@ export const imageSpecs = {
   'image update': defineOperation(hostChange, update),
   'image build': defineOperation(hostChange, {
     summary: 'Build a base image from distribution packages',
-
     arguments: { recipe: required(text('recipe', 'mini or debian')) },
     options: { arch, force: flag('Rebuild even if the recipe has not changed') },
     examples: ['paddock image build mini', 'paddock image build mini --arch arm64', 'paddock image build debian'],
   }),
-  'image import': defineOperation(
-    { ...hostChange, transfer: upload },
-    {
-      summary: 'Add a qcow2 or raw disk image to the cache as local-NAME',
-      details: 'The file can be compressed with gzip, xz or zstd.',
-      arguments: { source: required(text('file', 'Path or URL of a disk image with cloud-init')) },
-      options: {
-        name: text(
-          'name',
-          'Name after local-, or sha256:DIGEST for a self-hosted image (default: the name of the file)',
-        ),
-        arch,
-        boot: parsed(
-          text(
-            'firmware',
-            'bios, uefi or both (default: uefi; both for an amd64 file without an EFI system partition)',
-          ),
-          undefined,
-          (name) =>
-            firmwares.find((each) => each === name) ?? new Problem(`--boot must be one of ${firmwares.join(', ')}`),
-        ),
-        sha256: text('digest', 'Expected SHA-256 of the file before decompression; required for a URL'),
-      },
-      examples: [
-        'paddock image import ./debian-12.qcow2 --name debian-12',
-        'paddock image import https://example.com/golden.qcow2 --sha256 DIGEST',
-      ],
-      showsProgress: true,
+  'image import': defineOperation(hostChange, {
+    transfer: upload,
+    summary: 'Add a qcow2 or raw disk image to the cache as local-NAME',
+    details: 'The file can be compressed with gzip, xz or zstd.',
+    arguments: { source: required(text('file', 'Path or URL of a disk image with cloud-init')) },
+    options: {
+      name: text('name', 'Name after local-, or sha256:DIGEST for a self-hosted image (default: the name of the file)'),
+      arch,
+      boot: parsed(
+        text('firmware', 'bios, uefi or both (default: uefi; both for an amd64 file without an EFI system partition)'),
+        undefined,
+        (name) =>
+          firmwares.find((each) => each === name) ?? new Problem(`--boot must be one of ${firmwares.join(', ')}`),
+      ),
+      sha256: text('digest', 'Expected SHA-256 of the file before decompression; required for a URL'),
     },
-  ),
+    examples: [
+      'paddock image import ./debian-12.qcow2 --name debian-12',
+      'paddock image import https://example.com/golden.qcow2 --sha256 DIGEST',
+    ],
+    showsProgress: true,
+  }),
   'image commit': defineOperation(copy, {
     summary: "Save a node's root disk as the image local-NAME",
     details: 'The node does not change. A node that is made from the image gets its own machine ID and keys.',
@@ -101,14 +89,12 @@ export const imageSpecs = {
   }),
   'image rm': defineOperation(hostChange, {
     summary: 'Remove images from the cache; labs keep the images they use',
-
     arguments: { selectors },
     options: { arch, force, dryRun: dryRunOf('Show what would be deleted and kept') },
     examples: ['paddock image rm u22'],
   }),
   'image prune': defineOperation(hostChange, {
     summary: 'Delete templates, superseded builds and abandoned downloads from the cache',
-
     options: {
       dryRun: dryRunOf('List the files without deleting them'),
       all: flag('Also delete current downloaded images that no lab uses'),

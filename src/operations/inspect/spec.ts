@@ -25,20 +25,18 @@ const recovery = { dryRun: dryRunOf('Show the findings without updating the stat
 const log = { lines: internal(defaultLogLines), follow: internal(false) };
 
 export const inspectSpecs = {
-  status: defineOperation(
-    { ...query, updatesRegistry: true, pointsOut: 'missing lab' },
-    {
-      summary: 'Show the status of each node',
-
-      arguments: { nodes },
-      options: {
-        check: flag('Also log in to each running node, correct its clock and name its failed units'),
-        exitCode: cliOnly(flag('With --check, exit with status 10 unless all are healthy')),
-      },
-      check: ({ check, exitCode }) => exitCode && !check && '--exit-code requires --check',
-      examples: ['paddock status', 'paddock status --check', 'paddock status meta --json'],
+  status: defineOperation(query, {
+    updatesRegistry: true,
+    pointsOut: 'missing lab',
+    summary: 'Show the status of each node',
+    arguments: { nodes },
+    options: {
+      check: flag('Also log in to each running node, correct its clock and name its failed units'),
+      exitCode: cliOnly(flag('With --check, exit with status 10 unless all are healthy')),
     },
-  ),
+    check: ({ check, exitCode }) => exitCode && !check && '--exit-code requires --check',
+    examples: ['paddock status', 'paddock status --check', 'paddock status meta --json'],
+  }),
   // Its records are no part of the state.
   changes: defineOperation(query, {
     summary: 'Show what has changed inside the guests since a record',
@@ -110,12 +108,10 @@ export const inspectSpecs = {
   }),
   history: defineOperation(query, {
     summary: 'List past operations, newest first',
-
     examples: ['paddock history', 'paddock history --json'],
   }),
   'history show': defineOperation(query, {
     summary: 'Show the inputs, steps and failures of an operation',
-
     arguments: { id: required(text('id', 'Operation UUID or a prefix of it')) },
     examples: ['paddock history show 1f0c9a4e'],
   }),
@@ -145,12 +141,10 @@ export const inspectSpecs = {
 
   adopt: defineOperation({ ...labChange, reportedAs: 'recover' }, { options: recovery }),
   'event log': defineOperation(query, { options: { node: internal<string | null>(null), ...log } }),
-  'node log': defineOperation(
-    { ...query, reportedAs: 'logs' },
-    {
-      options: { node: optionalNode(''), source: internal<'serial' | 'qemu' | 'provision'>('serial'), ...log },
-    },
-  ),
+  'node log': defineOperation(query, {
+    reportedAs: 'logs',
+    options: { node: optionalNode(''), source: internal<'serial' | 'qemu' | 'provision'>('serial'), ...log },
+  }),
   'network log': defineOperation(query, { options: { nodes, ...log, lines: internal(maxLogLines) } }),
   summary: query,
   'group members': query,

@@ -19,17 +19,15 @@ export const labSpecs = {
     },
   ),
   // It records and reports a move by itself.
-  attach: defineOperation(
-    { ...registryChange, updatesRegistry: false },
-    {
-      summary: 'Attach a lab to a project directory',
-      details:
-        'Use it after moving a project, or to switch between the labs of a project. With --remote, attaches a lab of that server.',
-      arguments: { lab, directory: text('directory', 'Project directory (default: .)') },
-      options: { as: text('name', "With --remote, this machine's name for the server's lab") },
-      examples: ['paddock attach web', 'paddock attach api ../api', 'paddock attach web --remote me@server'],
-    },
-  ),
+  attach: defineOperation(registryChange, {
+    updatesRegistry: false,
+    summary: 'Attach a lab to a project directory',
+    details:
+      'Use it after moving a project, or to switch between the labs of a project. With --remote, attaches a lab of that server.',
+    arguments: { lab, directory: text('directory', 'Project directory (default: .)') },
+    options: { as: text('name', "With --remote, this machine's name for the server's lab") },
+    examples: ['paddock attach web', 'paddock attach api ../api', 'paddock attach web --remote me@server'],
+  }),
   forget: defineOperation(registryChange, {
     summary: 'Remove an empty or remote lab from the list',
     details:

@@ -35,15 +35,13 @@ const withoutLab = { ...clientChange, lab: 'optional' } as const;
 const faultChange = { ...labChange, lab: 'optional' } as const;
 
 export const networkSpecs = {
-  'network status': defineOperation(
-    { ...query, lab: 'optional', manifest: 'definitions' },
-    {
-      summary: "Show the lab's networks, its switch or bridge, and active faults",
-
-      options: { file, image, user },
-      examples: ['paddock network status', 'paddock network status --json'],
-    },
-  ),
+  'network status': defineOperation(query, {
+    lab: 'optional',
+    manifest: 'definitions',
+    summary: "Show the lab's networks, its switch or bridge, and active faults",
+    options: { file, image, user },
+    examples: ['paddock network status', 'paddock network status --json'],
+  }),
   'network connect': defineOperation(clientChange, {
     summary: "Put the host on the lab's network, at address .1",
     ...changeAsRoot(
@@ -56,13 +54,11 @@ export const networkSpecs = {
     summary: "Take the host off the lab's network",
     ...changeAsRoot('network disconnect', 'Also works after purge.', {}),
   }),
-  'network install': defineOperation(
-    { ...withoutLab, manifest: 'definitions' },
-    {
-      summary: 'Create the bridge and tap devices for vm_network: bridge',
-      ...changeAsRoot('network install', 'Run it again after adding nodes or rebooting the host.', { file, image }),
-    },
-  ),
+  'network install': defineOperation(withoutLab, {
+    manifest: 'definitions',
+    summary: 'Create the bridge and tap devices for vm_network: bridge',
+    ...changeAsRoot('network install', 'Run it again after adding nodes or rebooting the host.', { file, image }),
+  }),
   'network uninstall': defineOperation(withoutLab, {
     summary: "Delete the lab's bridge and tap devices",
     ...changeAsRoot('network uninstall', 'The nodes must be stopped.', {}),
@@ -104,7 +100,6 @@ export const networkSpecs = {
   }),
   'network heal': defineOperation(faultChange, {
     summary: 'Remove partitions, delays and packet loss',
-
     arguments: { nodes },
     options: { network },
     examples: ['paddock network heal', 'paddock network heal node-1'],

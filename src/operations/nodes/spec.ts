@@ -28,14 +28,12 @@ const deletionOptions = {
 export const nodeSpecs = {
   start: defineOperation(nodeChange, {
     summary: 'Start stopped nodes without reading the manifest',
-
     ...power,
     examples: ['paddock start', 'paddock start node-1'],
     showsProgress: true,
   }),
   stop: defineOperation(stoppingChange, {
     summary: 'Shut down nodes and keep their disks',
-
     arguments: { nodes },
     options: {
       force: flag('Skip the guest shutdown, and discard suspended memory'),
@@ -48,7 +46,6 @@ export const nodeSpecs = {
   }),
   restart: defineOperation(stoppingChange, {
     summary: 'Restart nodes without reading the manifest',
-
     ...power,
     examples: ['paddock restart', 'paddock restart node-1'],
     showsProgress: true,
@@ -77,41 +74,38 @@ export const nodeSpecs = {
     examples: ['paddock resume', 'paddock resume node-1 --keep-clock', 'paddock resume --set-clock'],
     showsProgress: true,
   }),
-  destroy: defineOperation(
-    { ...discardingChange, pointsOut: 'missing lab' },
-    {
-      summary: 'Delete nodes, keeping their persistent disks',
-      details:
-        'Deletes root disks and non-persistent data disks. A new node of the same name reattaches the persistent disks. Asks for confirmation.',
-      arguments: { nodes },
-      options: {
-        yes,
-        deletePersistent: cliOnly(flag('Also delete persistent disks (whole lab only)')),
-        purge: cliOnly(flag('Same as paddock purge', { selects: 'purge' })),
-        ...deletionOptions,
-      },
-      check: (request) =>
-        request.nodes !== null &&
-        (request.purge || request.deletePersistent) &&
-        `${request.purge ? '--purge' : '--delete-persistent'} applies to the whole lab; omit the node names`,
-      examples: ['paddock destroy node-3', 'paddock destroy --yes', 'paddock destroy --dry-run --json'],
-      showsProgress: true,
+  destroy: defineOperation(discardingChange, {
+    pointsOut: 'missing lab',
+    summary: 'Delete nodes, keeping their persistent disks',
+    details:
+      'Deletes root disks and non-persistent data disks. A new node of the same name reattaches the persistent disks. Asks for confirmation.',
+    arguments: { nodes },
+    options: {
+      yes,
+      deletePersistent: cliOnly(flag('Also delete persistent disks (whole lab only)')),
+      purge: cliOnly(flag('Same as paddock purge', { selects: 'purge' })),
+      ...deletionOptions,
     },
-  ),
-  purge: defineOperation(
-    { ...discardingChange, lab: 'optional', pointsOut: 'missing lab' },
-    {
-      summary: 'Delete the lab, including all disks, keys and state',
-      details: 'Releases the name of a local lab, and keeps the image cache. Asks for confirmation.',
-      options: {
-        yes,
-        missing: cliOnly(flag('Delete the labs of removed Git worktrees', { selects: 'purge --missing' })),
-        ...deletionOptions,
-      },
-      examples: ['paddock purge', 'paddock purge --dry-run', 'paddock purge --missing'],
-      showsProgress: true,
+    check: (request) =>
+      request.nodes !== null &&
+      (request.purge || request.deletePersistent) &&
+      `${request.purge ? '--purge' : '--delete-persistent'} applies to the whole lab; omit the node names`,
+    examples: ['paddock destroy node-3', 'paddock destroy --yes', 'paddock destroy --dry-run --json'],
+    showsProgress: true,
+  }),
+  purge: defineOperation(discardingChange, {
+    lab: 'optional',
+    pointsOut: 'missing lab',
+    summary: 'Delete the lab, including all disks, keys and state',
+    details: 'Releases the name of a local lab, and keeps the image cache. Asks for confirmation.',
+    options: {
+      yes,
+      missing: cliOnly(flag('Delete the labs of removed Git worktrees', { selects: 'purge --missing' })),
+      ...deletionOptions,
     },
-  ),
+    examples: ['paddock purge', 'paddock purge --dry-run', 'paddock purge --missing'],
+    showsProgress: true,
+  }),
   unprotect: defineOperation(labChange, {
     summary: 'Remove vm_protect from nodes, or persistence from a disk',
     details:

@@ -15,7 +15,6 @@ export const snapshotSpecs = {
   }),
   'snapshot list': defineOperation(query, {
     summary: 'List the snapshots of the lab',
-
     examples: ['paddock snapshot list', 'paddock snapshot list --json'],
   }),
   'snapshot restore': defineOperation(discardingChange, {
@@ -34,15 +33,13 @@ export const snapshotSpecs = {
     examples: ['paddock snapshot restore installed', 'paddock snapshot restore installed node-1 --yes'],
     showsProgress: true,
   }),
-  'snapshot delete': defineOperation(
-    { ...recordedChange, discards: true },
-    {
-      summary: 'Delete a snapshot',
-      details: 'Keeps the current state of the nodes. Asks for confirmation.',
-      arguments: { name },
-      options: { yes, dryRun, parallel },
-      examples: ['paddock snapshot delete installed'],
-      showsProgress: true,
-    },
-  ),
+  'snapshot delete': defineOperation(recordedChange, {
+    discards: true,
+    summary: 'Delete a snapshot',
+    details: 'Keeps the current state of the nodes. Asks for confirmation.',
+    arguments: { name },
+    options: { yes, dryRun, parallel },
+    examples: ['paddock snapshot delete installed'],
+    showsProgress: true,
+  }),
 };

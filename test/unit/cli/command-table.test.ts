@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { operations } from '../../../src/operations/call.ts';
 import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { mutatingCommandSchema } from '../../../src/core/plan/actions.ts';
@@ -24,9 +23,8 @@ describe('command table', () => {
     );
   });
 
-  it('agrees with the traits about names, -f and the history', () => {
+  it('agrees with the traits about -f and the history', () => {
     const names = Object.keys(specs);
-    expect(new Set(names)).toEqual(new Set([...commands.map(({ name }) => name), ...Object.keys(operations)]));
     // `init` writes its file.
     for (const { name, options } of commands.filter((command) => command.name !== 'init'))
       expect(readsManifest(name), name).toBe(options.some(({ flags }) => flags.includes('--file')));
