@@ -2,7 +2,7 @@
 import type { NodeName } from '../../core/base/primitives.ts';
 import type { FrozenLab } from '../../core/copy/model.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
-import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { imageArgument } from '../../core/manifest/image-override.ts';
 import { defaultRouteWarnings } from '../../core/network/internet.ts';
 import type { ActionKind } from '../../core/plan/actions.ts';
@@ -16,14 +16,11 @@ import { unusedDiskWarnings } from '../../core/plan/effects.ts';
 import type { CurrentPlan } from '../../core/plan/hash.ts';
 import { droppedOverrideNotices, recordImageOverride } from '../../core/plan/image-override.ts';
 import type { Plan, PlannedCommand } from '../../core/plan/model.ts';
-import { makePlan, type PlanRequest } from '../../core/plan/planner.ts';
-import { mustResume } from '../../core/plan/refusals.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { recordBootTimeouts } from '../../core/state/boot-timeout.ts';
 import { acceptLoopbackPorts } from '../../core/state/loopback-ports.ts';
 import type { LabState } from '../../core/state/model.ts';
-import { assignControlRole, markExitedVms, updateNode } from '../../core/state/nodes.ts';
-import { recordedPower } from '../../core/state/power.ts';
+import { assignControlRole, updateNode } from '../../core/state/nodes.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { commitResize } from '../../core/state/resize.ts';
 import { allDisks } from '../../core/state/resources.ts';
@@ -57,9 +54,10 @@ import {
 import type { EnginePorts, PlannedRequest } from '../../engine/runtime/ports.ts';
 import { warnAboutAffectedNodes, withNodeFailures } from '../../engine/runtime/report.ts';
 import type { StateSession } from '../../engine/runtime/state-session.ts';
-import type { Confirmation, Identifiers, Processes } from '../../ports/host.ts';
+import type { Confirmation } from '../../ports/host.ts';
 import { confirmedCommandLine } from '../command-line.ts';
 import { withSwitchRepair } from '../network/faults.ts';
+import { computePlan, suggestStart, withExitedVms } from './compute-plan.ts';
 import { checkPlannedSteps, provisionAfter } from './provision.ts';
 
 interface ReviewedPlan extends Review {
@@ -189,21 +187,6 @@ export async function startPrefetch(
   return { state, probes: prefetchGuestProbes(ports, selected, controller.signal), cancel };
 }
 
-interface PlanningPorts extends Pick<EnginePorts, 'routing'> {
-  readonly identifiers: Pick<Identifiers, 'sha256'>;
-  readonly processes: Pick<Processes, 'checkLiveness'>;
-}
-
-/** Computes the plan without contacting QEMU. `plan` and the applying commands all use it, so their hashes match. */
-export function computePlan(ports: PlanningPorts, request: Omit<PlanRequest, 'sha256'>): Result<Plan> {
-  const state = withExitedVms(ports, request.state);
-  return makePlan({ ...request, state, sha256: ports.identifiers.sha256, hostAddresses: ports.routing.addresses() });
-}
-
-function withExitedVms({ processes }: PlanningPorts, state: LabState | null): LabState | null {
-  return state && markExitedVms(state, (process) => processes.checkLiveness(process) === 'gone');
-}
-
 /** Computes and authorizes the plan, or returns all of its blockers. */
 function reviewPlan(ports: EnginePorts, request: PlannedRequest, state: LabState | null): Result<ReviewedPlan> {
   const plan = computePlan(ports, { ...request, state });
@@ -225,53 +208,6 @@ function reviewPlan(ports: EnginePorts, request: PlannedRequest, state: LabState
   }
   const reviewed = { state, plan: plan.value, userData: request.userData };
   return ok({ ...reviewed, grants: authorizeDeletion(grants.value, reviewed, request.deletePersistent) });
-}
-
-const driftReasons = new Set<Failure['reason']>([
-  'reload_required',
-  'resize_required',
-  'recreate_required',
-  'nodes_removed',
-  'envelope_changed',
-]);
-
-/** If selected nodes are stopped, adds `start` to the last drift failure, because `start` ignores the manifest. */
-function suggestStart(
-  failures: readonly Failure[],
-  { nodes, scope }: Plan,
-  state: LabState | null,
-): readonly Failure[] {
-  const records = nodes.flatMap(({ name, committed }) => (committed === null ? [] : (state?.nodes[name] ?? [])));
-  // `start` would boot a closing node with internet access, and a failure already suggests `resume` where it is needed.
-  const excluded = nodes
-    .filter((node) => hasChange(node, 'internet_closed') || mustResume(node))
-    .map(({ name }) => name);
-  // `start` refuses a Git directory that is no longer the worktree's.
-  for (const { name, spec } of records) {
-    const wanted = nodes.find((node) => node.name === name)?.desired?.spec.shares ?? spec.shares;
-    const isStale = spec.shares.some(
-      (old) => old.gitDirectoryOf !== undefined && wanted.every(({ host }) => host !== old.host),
-    );
-    if (isStale) excluded.push(name);
-  }
-  const stopped = records.filter(
-    (record) => record.phase === 'committed' && recordedPower(record) === 'stopped' && !excluded.includes(record.name),
-  );
-  if (stopped.length === 0) return failures;
-  const isWholeLab = scope === null && stopped.length === records.length;
-  const start = ['start', ...(isWholeLab ? [] : stopped.map(({ name }) => name))];
-  const last = failures.findLast(({ reason }) => driftReasons.has(reason));
-  return failures.map((each) => (each === last ? { ...each, start } : each));
-}
-
-/** Gives the predicted refusals the `start` command that `up` would suggest. */
-export function withStartAdvice(ports: PlanningPorts, plan: Plan, state: LabState | null): Plan {
-  const causes = suggestStart(
-    plan.blocked.map(({ cause }) => cause),
-    plan,
-    withExitedVms(ports, state),
-  );
-  return { ...plan, blocked: plan.blocked.map((block, index) => ({ ...block, cause: causes[index] ?? block.cause })) };
 }
 
 export function planFingerprint({ planHash, nodes, drift, scope }: Plan): CurrentPlan {

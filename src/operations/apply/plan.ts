@@ -40,7 +40,7 @@ import type { PlanCheckPorts } from '../../engine/preflight/findings.ts';
 import { findMissingImages } from '../../engine/preflight/images.ts';
 import { withUnverifiedLabImages } from '../../engine/preflight/lab-images.ts';
 import { selectShareTransport } from '../../engine/shares/inspect.ts';
-import { computePlan, withStartAdvice } from './converge.ts';
+import { computePlan, withStartAdvice } from './compute-plan.ts';
 
 interface PlanOptions extends ManifestLocation, ProtectionRequest {
   /** The names of the nodes or groups to plan, or null for all nodes. */

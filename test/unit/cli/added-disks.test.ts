@@ -1,6 +1,6 @@
+import { computePlan } from '../../../src/operations/apply/compute-plan.ts';
 import { expect, test, vi } from 'vitest';
 import { ok } from '../../../src/core/errors/result.ts';
-import { computePlan } from '../../../src/operations/apply/converge.ts';
 import { upRequest, valueOf } from '../engine/lab.ts';
 import { withDocuments } from '../engine/with-documents.ts';
 import { modelCli } from './model-cli.ts';

@@ -1,5 +1,6 @@
+import { computePlan } from '../../../../src/operations/apply/compute-plan.ts';
 import { prepareProvisioning } from '../../../../src/core/provision/prepare.ts';
-import { computePlan, converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/operations/apply/converge.ts';
 import { provisionSteps } from '../../../../src/operations/apply/provision.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
 import { resolved, upRequest, valueOf } from '../lab.ts';
