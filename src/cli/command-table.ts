@@ -1,21 +1,34 @@
 // Derives the CLI's commands from the specs.
 import { flagOf } from '../operations/command-line.ts';
 import type { Field } from '../operations/define.ts';
-import { specs } from '../operations/specs.ts';
+import { type ListedSpec, specs } from '../operations/specs.ts';
 import { aliasesOf } from './aliases.ts';
 import type { ArgumentSpec, Command, OptionSpec } from './command.ts';
-import { hasYesOption, ignoredYesOption } from './options.ts';
+import { ignoredYesOption } from './options.ts';
 
 /** Every command, in help order. */
-export const commands: readonly Command[] = Object.values(specs).flatMap(({ summary, examples = [], ...spec }) => {
-  if (summary === undefined) return [];
-  const args = Object.values(spec.arguments ?? {}).map(argumentOf);
-  const options = Object.entries(spec.options ?? {}).flatMap(([key, field]) => optionsOf(key, field));
-  // The help lists `--yes` for every command that changes a lab or the host. The parser accepts it for the others too.
-  if (spec.changes !== 'nothing' && spec.changes !== 'guest' && !hasYesOption({ options }))
-    options.push(ignoredYesOption);
-  return withAliasNote({ ...spec, summary, examples, arguments: args, options });
-});
+export const commands: readonly Command[] = Object.values(specs).flatMap((spec) =>
+  spec.summary === undefined ? [] : commandOf(spec, spec.summary),
+);
+
+/** A command line needs the details and the options of only one command, so they are derived on demand. */
+function commandOf(spec: ListedSpec, summary: string): Command {
+  return {
+    ...spec,
+    summary,
+    examples: spec.examples ?? [],
+    arguments: Object.values(spec.arguments ?? {}).map(argumentOf),
+    get details() {
+      return detailsOf(spec);
+    },
+    get options() {
+      const options = Object.entries(spec.options ?? {}).flatMap(([key, field]) => optionsOf(key, field));
+      // The help lists `--yes` for every command that changes a lab or the host. The parser accepts it for the others too.
+      const ignoresYes = spec.changes !== 'nothing' && spec.changes !== 'guest' && !('yes' in spec.fields);
+      return ignoresYes ? [...options, ignoredYesOption] : options;
+    },
+  };
+}
 
 function argumentOf({ value = '', description = '', required, repeats, choices }: Field): ArgumentSpec {
   return { name: value, required: required === true, variadic: repeats === true, description, choices };
@@ -33,9 +46,9 @@ function optionsOf(key: string, field: Field): readonly OptionSpec[] {
   ];
 }
 
-function withAliasNote(command: Command): Command {
-  const spellings = aliasesOf(command.name).map(({ parent, alias }) => `${parent} ${alias}`);
-  if (spellings.length === 0) return command;
+function detailsOf({ name, details }: ListedSpec): string | undefined {
+  const spellings = aliasesOf(name).map(({ parent, alias }) => `${parent} ${alias}`);
+  if (spellings.length === 0) return details;
   const note = `Also accepted: ${spellings.join(', ')}.`;
-  return { ...command, details: command.details === undefined ? note : `${command.details} ${note}` };
+  return details === undefined ? note : `${details} ${note}`;
 }

@@ -8,8 +8,9 @@ import type { NewFiles } from '../ports/host.ts';
 import type { FinalOutcome } from '../ui/outcomes.ts';
 
 /** A spec as the parser, the help, shell completion and docs/reference/commands.md need it. */
-export interface Command extends Omit<ListedSpec, 'arguments' | 'options'> {
+export interface Command extends Omit<ListedSpec, 'arguments' | 'options' | 'details'> {
   readonly summary: string;
+  readonly details: string | undefined;
   readonly arguments: readonly ArgumentSpec[];
   readonly options: readonly OptionSpec[];
   readonly examples: readonly string[];

@@ -233,7 +233,8 @@ async function splitQualifiedNode(
 
 function isInteractive({ options }: CommandInput, { streams, format }: Presentation): boolean {
   const isScripted = format !== 'text' || options.yes === true || options.expectPlan !== undefined;
-  return streams.stdin.isTTY === true && streams.stderr.isTTY === true && !isScripted;
+  // The first use of stdin is slow, so it comes last.
+  return !isScripted && streams.stderr.isTTY === true && streams.stdin.isTTY === true;
 }
 
 /** Returns the options for the commands that an outcome suggests. */

@@ -195,6 +195,8 @@ interface Definition<Arguments extends Fields, Options extends Fields>
   readonly summary?: string;
   /** Additional text for the command's own help page. */
   readonly details?: string;
+  /** The heading under which the help lists the command, if it is not that of its family. */
+  readonly group?: string;
   readonly arguments?: Arguments;
   readonly options?: Options;
   /** Returns the problem of a request whose values are valid only by themselves. */

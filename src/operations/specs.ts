@@ -5,7 +5,7 @@ import { copySpecs } from './copies/spec.ts';
 import type { Fields, NoFields, Spec, Traits, Values } from './define.ts';
 import { diskSpecs } from './disk/spec.ts';
 import { faultSpecs } from './fault/spec.ts';
-import { helpSpecs, hostSpecs } from './host/spec.ts';
+import { hostSpecs } from './host/spec.ts';
 import { imageSpecs } from './image/spec.ts';
 import { inspectSpecs } from './inspect/spec.ts';
 import { labSpecs } from './labs/spec.ts';
@@ -15,23 +15,19 @@ import { snapshotSpecs } from './snapshot/spec.ts';
 
 /** By directory, in the order of the help. */
 const families = {
-  apply: inGroup('Create and change a lab', applySpecs),
-  nodes: inGroup('Start, stop and delete nodes', nodeSpecs),
-  snapshot: inGroup('Save, restore and copy a lab', snapshotSpecs),
-  copies: inGroup('Save, restore and copy a lab', copySpecs),
-  access: inGroup('Connect to nodes', accessSpecs),
-  inspect: inGroup('Inspect and recover', inspectSpecs),
-  network: inGroup('Manage the network', networkSpecs),
-  fault: inGroup('Rehearse failures', faultSpecs),
-  labs: inGroup('Manage labs', labSpecs),
-  disk: inGroup('Manage disks and images', diskSpecs),
-  image: inGroup('Manage disks and images', imageSpecs),
-  host: { ...inGroup('Set up the host', hostSpecs), ...inGroup('Get help', helpSpecs) },
+  apply: { group: 'Create and change a lab', specs: applySpecs },
+  nodes: { group: 'Start, stop and delete nodes', specs: nodeSpecs },
+  snapshot: { group: 'Save, restore and copy a lab', specs: snapshotSpecs },
+  copies: { group: 'Save, restore and copy a lab', specs: copySpecs },
+  access: { group: 'Connect to nodes', specs: accessSpecs },
+  inspect: { group: 'Inspect and recover', specs: inspectSpecs },
+  network: { group: 'Manage the network', specs: networkSpecs },
+  fault: { group: 'Rehearse failures', specs: faultSpecs },
+  labs: { group: 'Manage labs', specs: labSpecs },
+  disk: { group: 'Manage disks and images', specs: diskSpecs },
+  image: { group: 'Manage disks and images', specs: imageSpecs },
+  host: { group: 'Set up the host', specs: hostSpecs },
 };
-
-function inGroup<Table extends Record<string, Spec>>(group: string, table: Table): Table {
-  return Object.fromEntries(Object.entries(table).map(([name, spec]) => [name, { ...spec, group }])) as never;
-}
 
 export type Family = keyof typeof families;
 
@@ -40,7 +36,7 @@ export type Joined<Tables> = {
   [Name in Tables extends unknown ? keyof Tables : never]: Extract<Tables, Record<Name, unknown>>[Name];
 };
 
-type Declared = Joined<(typeof families)[Family]>;
+type Declared = Joined<(typeof families)[Family]['specs']>;
 
 /** The names whose specs have these traits. */
 export type NameWith<Wanted> = {
@@ -87,8 +83,6 @@ export type OptionName = {
 export interface ListedSpec extends Spec {
   readonly name: CallName;
   readonly family: Family;
-  /** The heading under which the help lists the command. */
-  readonly group?: string;
   /** The arguments and the options. */
   readonly fields: Fields;
 }
@@ -97,9 +91,9 @@ export const specs = listSpecs();
 
 function listSpecs(): Readonly<Record<CallName, ListedSpec>> {
   const all: Record<string, object> = {};
-  for (const [family, table] of Object.entries<Record<string, Spec>>(families)) {
-    for (const [name, spec] of Object.entries(table)) {
-      const listed = { ...spec, name, family, fields: { ...spec.arguments, ...spec.options } };
+  for (const [family, { group, specs: table }] of Object.entries(families)) {
+    for (const [name, spec] of Object.entries<Spec>(table)) {
+      const listed = { group, ...spec, name, family, fields: { ...spec.arguments, ...spec.options } };
       all[name] = listed;
       if (spec.options?.['dryRun']?.selects !== 'preview') continue;
       const readOnly = { changes: 'nothing', discards: false, history: undefined, summary: undefined };

@@ -52,15 +52,14 @@ export const hostSpecs = {
     },
     examples: ['paddock completion bash', 'paddock completion fish'],
   }),
-};
-
-export const helpSpecs = {
   explain: defineOperation(clientQuery, {
+    group: 'Get help',
     summary: 'Explain an error, warning, label or manifest variable',
     arguments: { name: text('name', 'Code, label or variable; omit it to list all names') },
     examples: ['paddock explain', 'paddock explain nodes_removed', 'paddock explain vm_mem', 'paddock explain reload'],
   }),
   version: defineOperation(clientQuery, {
+    group: 'Get help',
     summary: 'Print the version',
     examples: ['paddock version --json'],
   }),
