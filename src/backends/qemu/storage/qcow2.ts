@@ -117,7 +117,9 @@ export function lastClusterOffset(entries: Uint8Array, clusterBits: number): num
   const compressedOffsetMask = 2 ** (38 - clusterBits) - 1;
   let last = 0;
   for (let position = 0; position + 8 <= entries.length; position += 8) {
-    const [high, low] = [view.getUint32(position), view.getUint32(position + 4)];
+    // Destructuring a pair here would cost every command that inspects a disk several milliseconds.
+    const high = view.getUint32(position);
+    const low = view.getUint32(position + 4);
     const isCompressed = (high & 0x4000_0000) !== 0;
     if (isCompressed) last = Math.max(last, (high & compressedOffsetMask) * 2 ** 32 + low);
     else if ((low & 1) === 0) last = Math.max(last, entryOffset(high, low));
