@@ -6,8 +6,8 @@ import { codeBlocks, openReader } from '../lab/hosts/manual-reader.ts';
 
 const images = { u24: 'local-mini' };
 
-// manual-install.test.ts runs the installation.
-const readme = codeBlocks('README.md').filter(({ text }) => !text.includes('npm install'));
+// manual-install.test.ts runs the installation. wide/debian/develop.test.ts runs the private checkout, which needs Git in the guest.
+const readme = codeBlocks('README.md').filter(({ text }) => !/npm install|paddock::/u.test(text));
 const rehearsal = readme.filter(({ text }) => text.includes('init --from'));
 
 test("the README's commands lead to a shell, an added node, a resize, a clone and a drill", async () => {

@@ -1,6 +1,6 @@
 /** @module-tag root */
 // Follows docs/develop.md as an ordinary user with an empty home, with local-debian as u24. It skips the
-// database, which needs a further guest and its packages.
+// database, which needs a further guest and its packages. It also runs the README's private checkout.
 import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -134,9 +134,9 @@ test('a developer follows the page', { timeout: timeoutMs }, async () => {
 
   await followUntil('name: docker');
   expect((await run('ssh dev.shop ssh-add -l')).stdout).toContain('ED25519');
-  await run('paddock clone try && paddock exec dev.try -- git commit --allow-empty -m Result');
-  expect((await run('git fetch -q paddock::try main:result && git log -1 --format=%s result')).stdout).toBe('Result');
-  await run('paddock purge --lab try --yes');
+  const privateCheckout = await follow(codeBlocks('README.md').filter(({ text }) => text.includes('paddock::')));
+  expect(privateCheckout.get('git log -1 --stat result')).toContain('hello.txt');
+  expect(readdirSync(cwd)).not.toContain('hello.txt');
   editVariables(cwd, (_, node) => node.vm_packages.push(...docker));
   expect(await followUntil(null)).toBe('from the host');
 });
