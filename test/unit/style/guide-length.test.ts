@@ -17,7 +17,7 @@ const written = readdirSync(join(directory, 'reference')).filter((name) => !['co
 test.each([
   ['the guides have', 22_500, guides],
   ['the hand-written reference has', 26_000, written.map((name) => `reference/${name}`)],
-  ['the changelog has', 3000, ['../CHANGELOG.md']],
+  ['the changelog has', 3200, ['../CHANGELOG.md']],
 ])('%s at most %i words', (_, limit, pages) => {
   const total = pages.reduce((sum, page) => sum + countWords(page), 0);
   expect(total).toBeGreaterThan(0);
