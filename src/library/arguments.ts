@@ -1,7 +1,6 @@
 // Checks arguments at run time. Test code is rarely type-checked, and a misspelled `nodes` would select the whole lab.
 // The checks avoid zod, which defines global variables in the process that loads it.
-import { inspect } from 'node:util';
-import { isUint8Array } from 'node:util/types';
+import { inspect, types as builtInTypes } from 'node:util';
 import { type Field, isText, libraryType, type LibraryType, types } from '../operations/define.ts';
 import { logSources, maxLogLines } from '../operations/inspect/spec.ts';
 import { type CallName, specs } from '../operations/specs.ts';
@@ -32,7 +31,7 @@ const ownTypes = {
   input: libraryType(
     'string | Uint8Array',
     'a string or a Uint8Array',
-    (value) => typeof value === 'string' || isUint8Array(value),
+    (value) => typeof value === 'string' || builtInTypes.isUint8Array(value),
   ),
   lab: types.text,
   lines: libraryType(
