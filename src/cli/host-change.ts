@@ -20,17 +20,17 @@ import type { CommandResult, Invocation } from './command.ts';
 
 type HostRequest = OptionsOf<'network connect'> & Partial<Pick<OptionsOf<'network install'>, 'file'>>;
 
-const planners = {
+const planners = () => ({
   'network connect': planConnect,
   'network disconnect': planDisconnect,
   'network install': planBridgeInstall,
   'network uninstall': planBridgeUninstall,
   'hosts install': planHostsInstall,
   'hosts uninstall': planHostsUninstall,
-};
+});
 
 export async function changeHost(
-  name: keyof typeof planners,
+  name: keyof ReturnType<typeof planners>,
   request: HostRequest,
   invocation: Invocation,
 ): Promise<CommandResult> {
@@ -38,7 +38,7 @@ export async function changeHost(
   if (!opened.ok) return opened;
   const { lab, ports, shell } = opened.value;
   const heading = name.startsWith('hosts ') ? 'changes to /etc/hosts:' : 'commands to run as root:';
-  const change = await planners[name](ports, { file: request.file ?? null, cwd: invocation.cwd });
+  const change = await planners()[name](ports, { file: request.file ?? null, cwd: invocation.cwd });
   if (!change.ok) return change;
   const { plan, script, finish: changeLab } = change.value;
   const apply = async (): Promise<Result<void>> => {
