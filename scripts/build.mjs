@@ -181,7 +181,14 @@ async function build() {
       }),
     ),
     bundle({ ...commonjs, entryPoints: ['src/backends/service/main.ts'], outfile: 'dist/service.cjs' }),
-    bundle({ ...commonjs, entryPoints: ['src/backends/shares/watcher/main.ts'], outfile: 'dist/watcher.cjs', define }),
+    bundle({
+      ...commonjs,
+      entryPoints: ['src/backends/shares/watcher/main.ts'],
+      outfile: 'dist/watcher.cjs',
+      define,
+      // Without an export, publint takes the text "disk import" for the syntax of an ES module.
+      footer: { js: 'module.exports = {};' },
+    }),
     // One CommonJS file serves both `import` and `require`, so there is only one PaddockError class.
     bundle({
       ...entryPoint,
