@@ -9,7 +9,7 @@ import type { AutoPortList } from '../ports/network.ts';
 import type { Layout, StateStore } from '../ports/state.ts';
 
 export interface NodeQuery {
-  /** Null selects the control node, or the only node. */
+  /** A node, or a group with one member. Null selects the control node, or the only node. */
   readonly node: string | null;
   /** The calling command, for error messages. */
   readonly command: string;

@@ -1,7 +1,7 @@
 // `ansible-playbook` and `ansible`: run the user's own Ansible command against the lab.
 import type { AnsibleRequest } from '../operations/access/ansible.ts';
 import { operations } from '../operations/call.ts';
-import type { CommandResult, Invocation } from './command.ts';
+import { type CommandResult, type Invocation, passedThrough } from './command.ts';
 import { adviseOnResuming, explainNoResume } from './playbook-advice.ts';
 
 const ansibleUsageExit = 2;
@@ -13,7 +13,7 @@ export async function runAnsible(program: AnsibleRequest['program'], invocation:
   if (question !== undefined && terminal) {
     const { describeAnsible } = await import('../api/adapters.ts');
     const exit = await describeAnsible(program, question, { env, cwd: cwd ?? '/', signal });
-    return exit.ok ? { kind: 'passed_through', exit: exit.value } : exit;
+    return passedThrough(exit);
   }
   const result = await operations['run ansible']({ program, args, terminal }, invocation);
   if (!result.ok) return result;

@@ -1,7 +1,7 @@
 // The types of a CLI command, its invocation and its outcome.
 import type { Environment } from '../api/environment.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
-import type { Failed } from '../core/errors/result.ts';
+import type { Failed, Result } from '../core/errors/result.ts';
 import type { Caller } from '../operations/render.ts';
 import type { CallName, ListedSpec, OptionName, OptionsOf } from '../operations/specs.ts';
 import type { NewFiles } from '../ports/host.ts';
@@ -68,6 +68,10 @@ export type OutputFormat = 'text' | 'json' | 'yaml';
 
 /** A command may return a failed `Result` directly if it has nothing else to report. */
 export type CommandResult = CommandOutcome | Failed;
+
+export function passedThrough(exit: Result<number>): CommandResult {
+  return exit.ok ? { kind: 'passed_through', exit: exit.value } : exit;
+}
 
 export type CommandOutcome =
   | FinalOutcome

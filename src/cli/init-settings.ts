@@ -21,11 +21,11 @@ const spareNetworks = ['10.210.10', '172.30.30', '192.168.156'];
 
 const miniImageNote = `note: the image ${miniImage} has no package manager or Python. For Ubuntu, set vm_image: u24, vm_mem: 2GiB and vm_disk: 64GiB`;
 
-/** A manifest that `init` is about to write, with its part of the result. */
 export interface InitInvocation extends Invocation {
   readonly request: OptionsOf<'init'>;
 }
 
+/** A manifest that `init` is about to write, with its part of the result. */
 export interface NewManifest {
   /** Null if the manifest exists, and stays as it is. */
   readonly text: string | null;

@@ -2,7 +2,7 @@
 import type { OutputSink } from '../api/context.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { ProvisionReport } from '../core/report/reports.ts';
-import { success } from '../ui/outcomes.ts';
+import { failedOutcome, success } from '../ui/outcomes.ts';
 import { LinePrefixer } from '../ui/progress.ts';
 import type { CommandOutcome } from './command.ts';
 import { streamOutput } from './streaming.ts';
@@ -35,7 +35,7 @@ export function nodesOutcome(
   result: Result<ProvisionReport>,
   summarize: (report: ProvisionReport) => { readonly text: string; readonly exit: number | null },
 ): CommandOutcome {
-  if (!result.ok) return { kind: 'failed', failures: result.failures, report: null };
+  if (!result.ok) return failedOutcome(result);
   const { status, nodes, failedUnits } = result.value;
   const { text, exit } = summarize(result.value);
   const json = {

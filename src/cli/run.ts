@@ -18,7 +18,7 @@ import { describeException, openContext } from '../operations/open-context.ts';
 import { suggestionContext } from '../operations/perform.ts';
 import { type CallName, readsManifest, specs } from '../operations/specs.ts';
 import { escapeForTerminal } from '../ui/format.ts';
-import { failureOptions, type Output, success, withLabDetails } from '../ui/outcomes.ts';
+import { failedOutcome, failureOptions, type Output, success, withLabDetails } from '../ui/outcomes.ts';
 import { eventLine } from '../ui/progress.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';
 import { commands } from './command-table.ts';
@@ -81,8 +81,7 @@ export async function runCli(argv: readonly string[], host: CliHost, attempt: At
   try {
     if (line.kind === 'help')
       return await present(success({ json: { help: line.text }, text: line.text }), presentation);
-    if (line.kind === 'invalid')
-      return await present({ kind: 'failed', failures: line.failures, report: null }, presentation);
+    if (line.kind === 'invalid') return await present(failedOutcome(line), presentation);
     if (line.kind === 'version')
       return await runCli(['version', ...(presentation.format === 'text' ? [] : [`--${presentation.format}`])], host);
     const { command, input } = line;
@@ -123,7 +122,7 @@ async function followOffer(
   const answer = question === undefined || (await askUser(terminal, question, variant));
   if (answer === null) {
     const failures = [failure('declined', { command: name, typed: null, expected: 'y' })];
-    return present({ kind: 'failed', failures, report: null }, presentation);
+    return present(failedOutcome({ failures }), presentation);
   }
   if (answer === false) {
     if (alternative === undefined) return present(outcome, presentation);

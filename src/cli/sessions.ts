@@ -6,7 +6,7 @@ import { sshErrorStatus } from '../core/guest/ssh.ts';
 import type { ProvisionReport } from '../core/report/reports.ts';
 import { operations, type RequestOf } from '../operations/call.ts';
 import type { OptionsOf } from '../operations/specs.ts';
-import { type CommandResult, hasTerminal, type Invocation } from './command.ts';
+import { type CommandResult, hasTerminal, type Invocation, passedThrough } from './command.ts';
 import { missingCommand, readEnvironment, splitNode } from './guest-command.ts';
 
 export async function runSsh(request: OptionsOf<'ssh'>, invocation: Invocation): Promise<CommandResult> {
@@ -95,10 +95,6 @@ function summarizeExec({ status, nodes }: ProvisionReport): { text: string; exit
 
 async function runSession(request: RequestOf<'session'>, context: OperationContext): Promise<CommandResult> {
   return passedThrough(await operations.session(request, context));
-}
-
-function passedThrough(exit: Result<number>): CommandResult {
-  return exit.ok ? { kind: 'passed_through', exit: exit.value } : exit;
 }
 
 /** Refuses structured output. A problem with the node takes precedence. */

@@ -4,7 +4,7 @@ import { fstatSync } from 'node:fs';
 import type { Streams } from '../api/environment.ts';
 import { attempt } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
-import type { Output } from '../ui/outcomes.ts';
+import { failedOutcome, type Output } from '../ui/outcomes.ts';
 import type { CommandOutcome, OutputChunk, OutputFormat, StreamOutcome } from './command.ts';
 
 /** Starts `run` and streams the chunks that it sends, followed by its outcome. */
@@ -27,7 +27,7 @@ export function streamWhile(
 ): StreamOutcome {
   return streamOutput(async (output) => {
     const result = await run((text) => output.send({ to: 'stdout', text }));
-    return result.ok ? { kind: 'passed_through', exit } : { kind: 'failed', failures: result.failures, report: null };
+    return result.ok ? { kind: 'passed_through', exit } : failedOutcome(result);
   });
 }
 

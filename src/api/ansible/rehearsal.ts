@@ -10,7 +10,7 @@ import type { LabPorts, ReadOnlyPorts } from '../environment.ts';
 import { type AppliedSpecs, lastManifest, loadManifest } from '../manifest.ts';
 
 /** Returns the path of the lab's manifest with `local_tasks`, `-` for stdin, or null for any other lab. */
-export async function findRehearsal(_request: object, context: OperationContext): Promise<Result<string | null>> {
+export async function findRehearsal(context: OperationContext): Promise<Result<string | null>> {
   const ports = context.readOnlyPorts();
   return ports.ok ? readRehearsal(ports.value, context.cwd) : ports;
 }

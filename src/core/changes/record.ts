@@ -7,9 +7,6 @@ const format = 1;
 const batchLength = 2 ** 15;
 const tableNames = ['sections', 'files', 'texts', 'listings'] as const;
 
-/** A name is part of a file name. */
-export const recordNamePattern = /^\w[\w.+-]{0,63}$/u;
-
 const headerSchema = z.object({ instance: text, unread: z.array(unreadSchema), rows: z.int() });
 const batchSchema = z.tuple([z.enum(tableNames), z.array(text), z.array(text)]);
 

@@ -2,7 +2,7 @@
 import { basename, join, resolve } from 'node:path';
 import { type OperationContext, readingStateOnce, withPorts } from '../../api/context.ts';
 import type { LabPorts } from '../../api/environment.ts';
-import type { GuestAccess } from '../../api/guest-access.ts';
+import type { GuestAccess, NodeQuery } from '../../api/guest-access.ts';
 import { withNewPorts } from '../../api/new-ports.ts';
 import { selectOptionalNode } from '../../api/node-selection.ts';
 import { withLogin } from '../../api/session-defaults.ts';
@@ -52,12 +52,6 @@ interface SessionRequest extends GuestCommand {
 interface CopyFilesRequest extends CopyRequest, Omit<InputOf<'cp'>, 'paths'> {
   /** Shows progress if the caller has a terminal. */
   readonly progress?: boolean;
-}
-
-export interface GuestQuery {
-  /** A node, or a group with one member. Null selects the control node. */
-  readonly node: string | null;
-  readonly command: string;
 }
 
 /** Runs a command on one node and captures its output. */
@@ -202,7 +196,7 @@ export function copy(request: CopyFilesRequest, context: OperationContext): Prom
 }
 
 export function withGuest<T>(
-  query: GuestQuery,
+  query: NodeQuery,
   context: OperationContext,
   run: (access: GuestAccess, guest: GuestTarget) => Promise<Result<T>>,
 ): Promise<Result<T>> {
@@ -214,7 +208,7 @@ export function withGuest<T>(
 
 /** `run` gets the name to pass to `findGuest`. A server resolves a group by itself. */
 export async function withAccess<T>(
-  { node, command }: GuestQuery,
+  { node, command }: NodeQuery,
   caller: OperationContext,
   run: (access: GuestAccess, node: string | null) => Promise<Result<T>>,
 ): Promise<Result<T>> {

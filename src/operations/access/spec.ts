@@ -74,7 +74,11 @@ export const accessSpecs = {
       node: optionalNode('Node or group name, before -- (default: the control node)'),
       command: list('command', 'Command and arguments, passed unchanged'),
     },
-    options: { all: flag('Run the command on every node, without input'), parallel: guestParallel, ...variables },
+    options: {
+      all: cliOnly(flag('Run the command on every node, without input')),
+      parallel: cliOnly(guestParallel),
+      ...variables,
+    },
     ...guestCommand,
     examples: [
       'paddock exec -- make test',

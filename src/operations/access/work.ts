@@ -1,5 +1,6 @@
 import { readMarker } from '../../api/ansible/rehearsal.ts';
 import { type OperationContext, withPorts } from '../../api/context.ts';
+import type { NodeQuery } from '../../api/guest-access.ts';
 import { selectOptionalNode } from '../../api/node-selection.ts';
 import type { HandlerRun } from '../../core/ansible/lost-handlers.ts';
 import type { Uuid } from '../../core/base/primitives.ts';
@@ -13,7 +14,7 @@ import { attachConsole } from './console.ts';
 import { serveGit } from './git.ts';
 import { findGuest, findVm } from './guests.ts';
 import { findPort, listForwards, listOpenForwards } from './port.ts';
-import { copy, exec, execInEach, type GuestQuery, runSession, withAccess, withGuest } from './sessions.ts';
+import { copy, exec, execInEach, runSession, withAccess, withGuest } from './sessions.ts';
 import { readGuestPort } from './spec.ts';
 
 // `exec` must not wait for the code of the other operations to load.
@@ -63,14 +64,14 @@ export const work = {
       withAccess({ node: null, command: 'proxy' }, context, async (access) => ok(await access.overview())),
   }),
   /** Fails as `ssh` or `console` would if the node is unavailable, but does not connect. */
-  async 'check access'({ node, command }: GuestQuery, context: OperationContext): Promise<Result<null>> {
+  async 'check access'({ node, command }: NodeQuery, context: OperationContext): Promise<Result<null>> {
     const selected = await selectOptionalNode(node, command, context);
     if (!selected.ok) return selected;
     const query = { node: selected.value, command, signal: context.signal };
     const found = await withPorts<unknown>(context, (ports) => (command === 'ssh' ? findGuest : findVm)(ports, query));
     return found.ok ? ok(null) : found;
   },
-  'find guest': (query: GuestQuery, context: OperationContext) =>
+  'find guest': (query: NodeQuery, context: OperationContext) =>
     withGuest(query, context, (_access, guest) => Promise.resolve(ok(guest))),
   'rehearsal marker': readMarker,
   'ansible hosts': async (request: InputOf<'inventory'>, context: OperationContext) =>

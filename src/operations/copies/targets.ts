@@ -25,7 +25,7 @@ export async function cloneInto(
   { target, ...options }: LabRequest<'clone'>,
   context: OperationContext,
 ): Promise<Result<Cloned>> {
-  const rehearsal = await findRehearsal({}, context);
+  const rehearsal = await findRehearsal(context);
   if (!rehearsal.ok) return rehearsal;
   const fill = async (ports: LabPorts): Promise<Result<Cloned>> => {
     const isTemporary = 'sibling' in target ? target.isTemporary : 'home' in target;

@@ -14,7 +14,7 @@ export const work = inLab({
     const manifest = await loadManifest(ports, { file: await lastManifestPath(ports, cwd), cwd });
     const steps = manifest.ok ? (manifest.value.desired.steps ?? []) : [];
     const controlSteps = steps.filter(runsOnControl).map(({ name }) => name);
-    const rehearsal = await findRehearsal({}, context);
+    const rehearsal = await findRehearsal(context);
     const text =
       'note: an archive holds no manifest. To keep vm_ansible.local_tasks, use the imported lab with the same manifest';
     if (rehearsal.ok && rehearsal.value !== null) ports.events.emit({ kind: 'note', text });

@@ -3,7 +3,7 @@ import { Mutex } from 'async-mutex';
 import { nearestName } from '../../core/base/text.ts';
 import { compareRecords } from '../../core/changes/compare.ts';
 import { unreadDirectories } from '../../core/changes/noise.ts';
-import { recordNamePattern, type SystemRecord, unreadSections } from '../../core/changes/record.ts';
+import { type SystemRecord, unreadSections } from '../../core/changes/record.ts';
 import type { ChangesReport, NodeChanges } from '../../core/changes/report.ts';
 import { all, fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { vmRefusals } from '../../core/plan/vm-conditions.ts';
@@ -36,10 +36,6 @@ interface Sides {
 
 export async function findChanges(ports: Run['ports'], asked: LabRequest<'changes'>): Promise<Result<ChangesReport>> {
   const { save, since, until, scope, exitCode, all: listsAll, patch, showPrivate, ignore } = asked;
-  if (save !== null && !recordNamePattern.test(save)) {
-    const problem = `invalid record name ${JSON.stringify(save)}. Use up to 64 letters, digits and underscores, with . + or - between them`;
-    return usageError(problem);
-  }
   const compares = save === null || since !== null || exitCode || listsAll || patch || showPrivate || ignore.length > 0;
   const request = { ...asked, compares };
   const stored = await ports.guestRecords.list();

@@ -19,6 +19,9 @@ export const logSources = ['serial', 'qemu', 'provision', 'network', 'events'] a
 export const defaultLogLines = 100;
 export const maxLogLines = 100_000;
 
+/** A name is part of a file name. */
+const recordNamePattern = /^\w[\w.+-]{0,63}$/u;
+
 const recovery = { dryRun: dryRunOf('Show the findings without updating the state'), yes };
 
 /** With `follow`, the operation passes the log and its additions to `onLog` until the signal aborts. */
@@ -56,8 +59,12 @@ export const inspectSpecs = {
       }),
       exitCode: cliOnly(flag('Exit with status 10 unless all nodes are unchanged')),
     },
-    check: ({ save, until }) =>
-      save !== null && until !== null && '--save records the running guests, so it cannot be used with --until',
+    check({ save, until }) {
+      if (save === null) return false;
+      if (until !== null) return '--save records the running guests, so it cannot be used with --until';
+      if (recordNamePattern.test(save)) return false;
+      return `invalid record name ${JSON.stringify(save)}. Use up to 64 letters, digits and underscores, with . + or - between them`;
+    },
     examples: [
       'paddock changes --save before',
       'paddock changes --patch web',

@@ -104,7 +104,7 @@ export const networkSpecs = {
     options: { network },
     examples: ['paddock network heal', 'paddock network heal node-1'],
   }),
-  // It changes no state or disk, but takes the lock once if it must start the lab's service.
+  // It changes no state or disk, but takes the lock once if it must replace the lab's switch.
   'network capture': defineOperation(query, {
     summary: "Record the lab's traffic as a pcap file",
     details: 'Runs until you press Ctrl-C. If the reader is too slow, frames are left out and counted.',

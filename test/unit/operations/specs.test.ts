@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
+import { checkOptions } from '../../../src/library/arguments.ts';
 import { operations } from '../../../src/operations/call.ts';
 import { commandLine } from '../../../src/operations/command-line.ts';
 import { specs } from '../../../src/operations/specs.ts';
@@ -43,4 +44,18 @@ test('an operation that has a preview never runs with dryRun', async () => {
   expect(previewed).toContain('purge');
   for (const name of previewed)
     await expect(operations[name]({ dryRun: true, yes: true }, contextOf(cli))).rejects.toThrow('dry run');
+});
+
+test.each([{ all: true }, { parallel: 2 }])('the exec of one node refuses %o', (options) => {
+  expect(() => checkOptions('exec', options, [], 'exec')).toThrow('exec has no option');
+});
+
+test('a bad record name is refused before a lab is opened', async () => {
+  const context = {
+    ...contextOf(await cliAfter(twoNodes)),
+    ports: expect.unreachable,
+    readOnlyPorts: expect.unreachable,
+  };
+  const result = await operations.changes({ save: '../up' }, context);
+  expect(JSON.stringify(result.failures)).toContain('invalid record name');
 });
