@@ -1,11 +1,10 @@
 // A Debian 13 host under TCG. QEMU emulates AMD's SVM and Arm's EL2, so the host has a working /dev/kvm. Needs root.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { freePort } from '../fakes/free-port.ts';
 import { recordLab } from '../lab/abandoned-labs.ts';
 import { checkout, program } from '../lab/checkout.ts';
 import type { CommandOptions } from '../lab/commands.ts';
@@ -156,12 +155,4 @@ async function waitUntilReady(vm: RunningCommand) {
     }
     await sleep(200);
   }
-}
-
-async function freePort() {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
 }

@@ -13,6 +13,7 @@ import { createPrograms } from '../../../../src/host/system/exec.ts';
 import { qemuHypervisor } from '../../../../src/backends/qemu/backend.ts';
 import type { QemuHost } from '../../../../src/backends/qemu/files.ts';
 import { sampleVm } from '../qemu/sample-vm.ts';
+import { freePort } from '../../../fakes/free-port.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 /** A directory with the files of one node, and a backend that operates on them. */
@@ -83,8 +84,7 @@ export function createBackendFixture(
       logFile: join(directory, 'qemu.log'),
     };
     const small = { cpus: 1, maxCpus: 1, memoryBytes: 128 * 1024 * 1024, dataDisks: [] };
-    // Below the Linux ephemeral port range.
-    const management = { ...sampleVm.management, sshPort: 20_000 + Math.floor(Math.random() * 12_000) };
+    const management = { ...sampleVm.management, sshPort: await freePort() };
     const machine = { ...sampleVm.machine, type };
     return {
       ...sampleVm,
