@@ -11,8 +11,6 @@ export interface Row {
   readonly target?: { readonly goal: number; readonly limit?: number };
   /** Defaults to `ms`. Higher is better only for `MiB/s`. */
   readonly unit?: 'ms' | 'MiB' | 'MiB/s' | 'count';
-  /** The goal applies to the largest sample instead of the median. */
-  readonly usesMaximum?: boolean;
   /** A phase or a count, which explains the row above it and is not compared. */
   readonly isDetail?: boolean;
   /** Omits the row if neither build has a sample. */
@@ -34,7 +32,7 @@ export type Verdict = 'same' | 'faster' | 'slower' | 'too few samples' | 'not co
 
 export function judge(row: Row, current: Samples, other?: Samples): Verdict {
   if (!isValid(current) || (other !== undefined && !isValid(other))) return 'invalid';
-  if (resultOf(row, current) > (row.target?.limit ?? Infinity)) return 'over the limit';
+  if (resultOf(current) > (row.target?.limit ?? Infinity)) return 'over the limit';
   if (other === undefined || row.isDetail) return 'not compared';
   if (Math.min(current.values.length, other.values.length) < minimumSamples) return 'too few samples';
   const difference = median(current.values) - median(other.values);
@@ -61,8 +59,8 @@ export function spread(current: readonly number[], other: readonly number[]): nu
  * The figure to which the goal applies. Each sample is divided by the baseline of its round, which cancels out changes
  * in machine load, or by the median of a baseline that did not run in every round.
  */
-export function resultOf(row: Row, { values, baseline }: Samples): number {
-  if (baseline === undefined) return row.usesMaximum ? Math.max(...values) : median(values);
+export function resultOf({ values, baseline }: Samples): number {
+  if (baseline === undefined) return median(values);
   if (baseline.length !== values.length) return median(values) / median(baseline);
   return median(values.map((value, round) => value / baseline[round]));
 }

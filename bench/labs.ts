@@ -74,16 +74,6 @@ async function openCache(subject: Subject, source: string, image: string, trial:
   return cache;
 }
 
-/** Idle guests still use the CPU. This continues the lab's VMs for `work`, and stops their processes afterwards. */
-export async function whileRunning(lab: Lab, work: () => Promise<unknown>): Promise<void> {
-  for (const { pid } of lab.vms()) process.kill(pid, 'SIGCONT');
-  try {
-    await work();
-  } finally {
-    for (const { pid } of lab.vms()) process.kill(pid, 'SIGSTOP');
-  }
-}
-
 export function rootSkipReason(): string | null {
   return process.platform === 'linux' && process.getuid?.() === 0 ? null : 'it needs root on Linux';
 }

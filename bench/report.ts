@@ -27,7 +27,7 @@ export function reportRow(declared: Row, subjects: readonly Subject[]) {
     .filter(({ values }) => !row.isOptional || values.length > 0);
   if (builds.length === 0) return null;
   const verdict = judge(row, builds[0], builds[1]);
-  const missesGoal = !meetsGoal(row, resultOf(row, builds[0]));
+  const missesGoal = !meetsGoal(row, resultOf(builds[0]));
   if (row.isDetail) {
     const figures = builds.map(({ name, values }) => `${name}: ${quantity(row, median(values))}`.padEnd(22));
     return { verdict, missesGoal, text: `    ${row.name.padEnd(36)}${figures.join('')}`.trimEnd() };
@@ -68,7 +68,7 @@ function describeSamples(row: Row, samples: Samples): string {
   const range = `${quantity(row, Math.min(...values))} to ${quantity(row, Math.max(...values))}`;
   const absolute = `${quantity(row, median(values))} (${range}, n=${values.length})`;
   if (baseline === undefined) return absolute;
-  return `${absolute.padEnd(44)} ${rounded(resultOf(row, samples))}× of ${quantity(row, median(baseline))}`;
+  return `${absolute.padEnd(44)} ${rounded(resultOf(samples))}× of ${quantity(row, median(baseline))}`;
 }
 
 function quantity({ unit = 'ms' }: Row, value: number): string {

@@ -1,19 +1,13 @@
 import { ansibleSuites } from './groups/ansible.ts';
-import { bootSuites } from './groups/boot.ts';
 import { cacheSuites } from './groups/cache.ts';
-import { changesSuites } from './groups/changes.ts';
 import { commandSuites } from './groups/commands.ts';
-import { developSuites } from './groups/develop.ts';
-import { upFromSuites } from './groups/up-from.ts';
-import { fileCopySuites } from './groups/file-copies.ts';
 import { debianSuites } from './groups/debian.ts';
 import { memorySuites } from './groups/memory.ts';
 import { clientSuites } from './groups/clients.ts';
 import { networkSuites } from './groups/network.ts';
 import { privateCheckoutSuites } from './groups/private-checkout.ts';
 import { provisionSuites } from './groups/provision.ts';
-import { restoreScaleSuites } from './groups/restore-scale.ts';
-import { shareSuites } from './groups/share.ts';
+import { checkoutSuites } from './groups/share-checkout.ts';
 import { shareGitSuites } from './groups/share-git.ts';
 import { shareWatchSuites } from './groups/share-watch.ts';
 import { startSuites } from './groups/start.ts';
@@ -27,22 +21,16 @@ const withGuests = [
   upSuites,
   provisionSuites,
   ansibleSuites,
-  fileCopySuites,
   clientSuites,
-  shareSuites,
+  checkoutSuites,
   shareGitSuites,
   shareWatchSuites,
   networkSuites,
-  restoreScaleSuites,
   commandSuites,
   debianSuites,
-  changesSuites,
   cacheSuites,
-  developSuites,
   startSuites,
-  upFromSuites,
   privateCheckoutSuites,
-  bootSuites,
 ];
 
 // With no group selected, the suites are arranged so that they hold every measurement.

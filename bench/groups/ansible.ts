@@ -31,7 +31,6 @@ function playbook({ rounds }: Options): Measurement {
   };
 }
 
-/** A release without `vm_ansible` rejects the manifest, so the runner reports the row as not compared. */
 function rehearsal({ rounds }: Options): Measurement {
   const name = `Ansible: one debug task with vm_ansible, for one node of ${inventoryHosts} hosts`;
   const settings = { local_tasks: false, skip: ['Announce *', 'backup'], overrides: 'lab/' };

@@ -6,7 +6,7 @@ import { openMoleculeExample } from '../../test/lab/provision/molecule.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
 import { openExampleLab } from '../../test/lab/packages/example-lab.ts';
 import { phaseRows, requireCheckpoint, runInPhases } from '../copy.ts';
-import { debianManifestWithStep, debianWarmMiB, openDebianLab, run, runUp, warmMemory } from '../labs.ts';
+import { debianWarmMiB, run, runUp, warmMemory } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import type { Subject } from '../subject.ts';
@@ -17,11 +17,7 @@ const baseline = 'firstUp';
 const purge = (lab: Lab) => run(lab, ['purge', '--yes']);
 
 export function cacheSuites(options: Options): Suite[] {
-  return [
-    [cachedPostgres(options), editedPostgres(options)],
-    [cachedNode(options), purgedNode(options)],
-    [molecule(options)],
-  ];
+  return [[cachedPostgres(options), editedPostgres(options)], [molecule(options)]];
 }
 
 function cachedPostgres({ guestRounds }: Options): Measurement {
@@ -75,57 +71,6 @@ async function postgresLab(subject: Subject): Promise<Lab> {
   const { lab } = await openExampleLab('postgres', ['postgresql']);
   subject.defer(() => lab.close());
   return lab.with({ script: subject.build.program, env: { DB_PASSWORD: 'bench' } });
-}
-
-/** The node has a step, so the baseline includes the wait for cloud-init. */
-function cachedNode({ guestRounds }: Options): Measurement {
-  return {
-    groups: ['node-cache'],
-    rounds: guestRounds,
-    rows: [
-      { name: 'up --cache of a Debian node from its template', series: 'hit', baseline, target: targets.nodeCache },
-    ],
-    async open(subject) {
-      const lab = await subject.once(labWithTemplate);
-      warmMemory(debianWarmMiB);
-      await subject.time(baseline, () => runUp(lab));
-      await purge(lab);
-      return async () => {
-        warmMemory(debianWarmMiB);
-        await subject.time('hit', () => startFromTemplate(lab));
-        await purge(lab);
-      };
-    },
-  };
-}
-
-function purgedNode({ guestRounds }: Options): Measurement {
-  return {
-    groups: ['purge'],
-    rounds: guestRounds,
-    rows: [{ name: 'purge of a running node', series: 'purge', baseline: 'stopAndPurge', target: targets.purge }],
-    async open(subject) {
-      const lab = await subject.once(labWithTemplate);
-      return async () => {
-        await startFromTemplate(lab);
-        await subject.time('purge', () => purge(lab));
-        await startFromTemplate(lab);
-        await subject.time('stopAndPurge', () => run(lab, ['stop']).then(() => purge(lab)));
-      };
-    },
-  };
-}
-
-async function labWithTemplate(subject: Subject): Promise<Lab> {
-  const lab = await openDebianLab(subject, debianManifestWithStep);
-  await runUp(lab, 'miss');
-  await purge(lab);
-  return lab;
-}
-
-async function startFromTemplate(lab: Lab): Promise<void> {
-  await runUp(lab, 'hit');
-  await run(lab, ['exec', 'meta', '--', 'test', '-e', 'built']);
 }
 
 /** The baseline is the first `molecule create`, which boots the node and saves its template. */

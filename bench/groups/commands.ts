@@ -2,13 +2,10 @@
 import { writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { releases } from '../../test/compat/releases.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
 import { miniManifest, openMiniLab, run } from '../labs.ts';
-import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import type { Subject } from '../subject.ts';
-import { targets } from '../targets.mjs';
 import { commands } from './command-table.ts';
 
 const sizes = {
@@ -17,33 +14,8 @@ const sizes = {
 };
 const playbook = '- { hosts: n0, gather_facts: false, tasks: [{ raw: "true" }] }\n';
 
-export function commandSuites(options: Options): Suite[] {
-  return [[everyCommand()], [worstCommands(options)]];
-}
-
-/** Only one build's guests run at a time, and only as many as `BENCH_GUESTS` allows. */
-function worstCommands({ guests, guestRounds }: Options): Measurement {
-  const baselineCommit = releases['0.11.0'].commit;
-  const up = `up ${nodeNames(sizes.large.nodes).slice(0, guests).join(' ')}`;
-  const lines = { 'up with nothing to do': up, list: 'list', 'snapshot save': 'snapshot save disks --disk-only' };
-  return {
-    groups: ['large-lab'],
-    rounds: guestRounds,
-    rows: Object.keys(lines).map((series) => ({
-      name: `Large lab: ${series}`,
-      series,
-      baselineCommit,
-      target: targets.largeLab,
-    })),
-    async open(subject) {
-      const lab = await openFilledLab(subject, sizes.large, guests);
-      return async () => {
-        await runLines(lab, up, up);
-        for (const [series, line] of Object.entries(lines)) await subject.time(series, () => runLines(lab, line));
-        await runLines(lab, 'snapshot delete disks --yes', 'stop');
-      };
-    },
-  };
+export function commandSuites(): Suite[] {
+  return [[everyCommand()]];
 }
 
 function everyCommand(): Measurement {
@@ -56,7 +28,7 @@ function everyCommand(): Measurement {
       .map((name) => ({ name, series: `large ${name}`, baseline: `small ${name}` })),
     open: (subject) => async () => {
       for (const [label, size] of Object.entries(sizes)) {
-        const cli = await openFilledLab(subject, size, size.nodes);
+        const cli = await openFilledLab(subject, size);
         await runLines(cli, 'up', 'up');
         await timeCommands(subject, label, cli);
         await cli.close();
@@ -84,21 +56,16 @@ async function timeCommands(subject: Subject, label: string, cli: Lab): Promise<
 }
 
 /** All nodes are stopped, also in the snapshots. Each other lab has one node. */
-async function openFilledLab(subject: Subject, size: (typeof sizes)['small'], maxGuests: number): Promise<Lab> {
+async function openFilledLab(subject: Subject, size: (typeof sizes)['small']): Promise<Lab> {
   const manifest = miniManifest(size.nodes).replace('nodename: n0', 'nodename: n0, vm_ports: ["auto:80"]');
   const lab = (await openMiniLab(subject, { manifest })).with({ env: { PADDOCK_HOME: undefined } });
   writeFileSync(join(lab.folder, 'site.yml'), playbook);
   await runLines(lab, 'up n0', 'stop', 'export other.tar');
-  const names = nodeNames(size.nodes);
-  while (names.length > 0) await runLines(lab, `up ${names.splice(0, maxGuests).join(' ')}`, 'stop');
+  await runLines(lab, 'up', 'stop');
   for (let index = 0; index < size.otherLabs; index += 1)
     await runLines(lab, `import other.tar --lab other-${index} --no-start`);
   for (let index = 0; index < size.snapshots; index += 1) await runLines(lab, `snapshot save s${index}`);
   return lab;
-}
-
-function nodeNames(count: number): string[] {
-  return Array.from({ length: count }, (_, index) => `n${index}`);
 }
 
 async function runLines(lab: Lab, ...lines: readonly string[]): Promise<void> {

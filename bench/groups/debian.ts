@@ -32,7 +32,7 @@ const baseline = 'firstUp';
 export function debianSuites(options: Options): Suite[] {
   const { groups, guestRounds: rounds } = options;
   const onSingleNode = (openNode: OpenNode) =>
-    [shortCommands, restore, restoreWithoutWait, clone, largeClone].map((define) => define(rounds, openNode));
+    [shortCommands, restore, clone].map((define) => define(rounds, openNode));
   const boots = [repeatedBoots(options)];
   if (rebuildGroups.some((group) => groups.includes(group)) && !groups.includes('vagrant')) {
     return [[sharedFirstUp(), rebuild(rounds), ...onSingleNode(remainingNode)], boots];
@@ -123,26 +123,6 @@ function restore(rounds: number, openNode: OpenNode): Measurement {
   };
 }
 
-function restoreWithoutWait(rounds: number, openNode: OpenNode): Measurement {
-  return {
-    groups: ['restore'],
-    rounds,
-    rows: [
-      { name: 'snapshot restore --no-wait, until a command answers', series: 'noWait', baseline },
-      { name: 'snapshot restore --no-wait, until it exits', series: 'noWait.exit' },
-    ],
-    async open(subject) {
-      const lab = await subject.once(openNode);
-      await saveWithMarker(lab, 'no-wait');
-      const args = ['snapshot', 'restore', 'no-wait', '--yes', '--no-wait'];
-      return async () => {
-        await measureCopy(subject, 'noWait', { lab, args, node: 'meta' });
-        await lab.guest('meta', deleteMarker);
-      };
-    },
-  };
-}
-
 /** The first clone of a snapshot also freezes its disk, so each round has a new snapshot. */
 function clone(rounds: number, openNode: OpenNode): Measurement {
   return {
@@ -155,52 +135,19 @@ function clone(rounds: number, openNode: OpenNode): Measurement {
     ],
     async open(subject) {
       const lab = await subject.once(openNode);
+      const target = lab.named('copy');
+      const args = ['clone', 'copy', '--snapshot', 'source'];
       await lab.guest('meta', createMarker);
       return async (round) => {
-        if (round > 0) await run(lab, ['snapshot', 'delete', 'unwritten', '--yes']);
-        await run(lab, ['snapshot', 'save', 'unwritten']);
-        await measureClone(subject, 'clone', { lab, snapshot: 'unwritten', countsWork: round === rounds - 1 });
+        if (round > 0) await run(lab, ['snapshot', 'delete', 'source', '--yes']);
+        await run(lab, ['snapshot', 'save', 'source']);
+        warmMemory(debianWarmMiB);
+        await measureCopy(subject, 'clone', { lab, args, node: 'meta', target, countsWork: round === rounds - 1 });
+        await checkAndRepeat(subject, 'clone', target);
+        await run(target, ['purge', '--yes']);
       };
     },
   };
-}
-
-/** Follows `clone`, whose last snapshot is the baseline. */
-function largeClone(rounds: number, openNode: OpenNode): Measurement {
-  // Direct writes keep the data out of the guest's memory, so that only the disk differs.
-  const write =
-    'head -c 16M /dev/urandom >/run/part; for i in $(seq 0 127); do dd if=/run/part of=/var/large bs=16M seek=$i oflag=direct status=none; done; rm /run/part';
-  return {
-    groups: ['clone'],
-    rounds,
-    rows: [
-      { name: 'First clone with 2 GiB written', series: 'firstWritten' },
-      {
-        name: 'Second clone with 2 GiB written',
-        series: 'written',
-        baseline: 'unwritten',
-        target: targets.secondClone,
-      },
-    ],
-    async open(subject) {
-      const lab = await subject.once(openNode);
-      await run(lab, ['exec', 'meta', '--', 'sudo', 'sh', '-ec', write]);
-      await run(lab, ['snapshot', 'save', 'written']);
-      await measureClone(subject, 'firstWritten', { lab, snapshot: 'written' });
-      return async () => {
-        for (const snapshot of ['unwritten', 'written']) await measureClone(subject, snapshot, { lab, snapshot });
-      };
-    },
-  };
-}
-
-async function measureClone(subject: Subject, series: string, { lab, snapshot, countsWork = false }): Promise<void> {
-  const target = lab.named('copy');
-  const args = ['clone', 'copy', '--snapshot', snapshot];
-  warmMemory(debianWarmMiB);
-  await measureCopy(subject, series, { lab, args, node: 'meta', target, countsWork });
-  await checkAndRepeat(subject, series, target);
-  await run(target, ['purge', '--yes']);
 }
 
 /** Checks that the memory was loaded, and times the answering command again. */

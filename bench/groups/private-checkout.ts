@@ -48,7 +48,7 @@ export function privateCheckoutSuites({ guestRounds }: Options): Suite[] {
 function sizeSuite(group: string, files: number, rounds: number): Suite {
   const openOnce = (subject: Subject) => openProject(subject, files);
   return [cloning(rounds), fetching(4 * rounds), copying(rounds), working(rounds)].map((work) => ({
-    groups: ['develop', 'private', group],
+    groups: ['private', group],
     skipReason: rootSkipReason,
     aloneReason: 'release 0.11 has no private checkout',
     rounds: work.rounds,

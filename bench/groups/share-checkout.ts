@@ -32,11 +32,12 @@ const servers: readonly Server[] = [
   { suffix: ', with virtiofsd 1.13', open: restartOnDebian13 },
 ];
 
-export function checkoutSuite({ guestRounds }: Options): Suite {
-  return servers.flatMap((server) => [
+export function checkoutSuites({ guestRounds }: Options): Suite[] {
+  const suite = servers.flatMap((server) => [
     starting(server, Math.min(guestRounds, 3)),
     unpacking(server, Math.min(guestRounds, 2)),
   ]);
+  return [suite];
 }
 
 function starting({ suffix, open }: Server, rounds: number): Measurement {
@@ -103,7 +104,6 @@ async function openProject(subject: Subject): Promise<Project> {
   writeSources(directory);
   execFileSync('git', ['init', '--quiet', directory]);
   const image = ['--image', 'local-debian', '--cpu', '1', '--mem', '4GiB'];
-  // A build without the preset offers this manifest instead.
   await run(lab, ['init', 'dev', ...image]);
   // The guest has no package mirror.
   const manifest = join(directory, 'paddock.yml');

@@ -1,10 +1,9 @@
-// Times `git status` and `exec` in the checkout of a mini node, with the manifest of `init dev` and the host's Git. An
+// Times `git status` in the checkout of a mini node, with the manifest of `init dev` and the host's Git. An
 // ordinary user runs the commands, because the guest's login user cannot have the IDs of root.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseDocument } from 'yaml';
-import { releases } from '../../test/compat/releases.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
 import { installHostGit, pathWithGit } from '../../test/lab/shares/host-git.ts';
 import { commandTimeoutMs, openMiniLab, rootSkipReason, run } from '../labs.ts';
@@ -16,9 +15,7 @@ import { moduleText, sendArchive, timeInGuest, writeFile } from './share-checkou
 
 const trackedFiles = 2880;
 const onDisk = '/var/tmp/project';
-const execsPerRound = 5;
 const status = 'changes=$(git status --porcelain); [ -z "$changes" ]';
-const aloneReason = 'Git in the nodes of earlier releases is not exact';
 
 interface Project {
   /** Runs its commands in the checkout. */
@@ -39,29 +36,8 @@ function serverSuite(server: string, qemu10: boolean, rounds: number): Suite {
     ...{ series, baseline, target },
   });
 
-  const exec: Measurement = {
-    ...common,
-    rows: [
-      {
-        name: `Repeated exec with the generated manifest, with ${server}`,
-        series: 'exec',
-        baselineCommit: releases['0.10.0'].commit,
-        target: targets.checkoutExec,
-      },
-    ],
-    async open(subject) {
-      const { lab } = await subject.once(open);
-      await run(lab, ['exec', '--', 'true']);
-      return async () => {
-        const startedMs = performance.now();
-        for (let count = 0; count < execsPerRound; count += 1) await run(lab, ['exec', '--', 'true']);
-        subject.record('exec', (performance.now() - startedMs) / execsPerRound);
-      };
-    },
-  };
   const uncached: Measurement = {
     ...common,
-    aloneReason,
     rows: [
       row('git status in a default share', 'default', 'defaultOnDisk', targets.gitStatus),
       row("The first git status after the host's", 'defaultAfterHost', 'default', targets.gitStatusAfterHost),
@@ -73,21 +49,18 @@ function serverSuite(server: string, qemu10: boolean, rounds: number): Suite {
   };
   const cached: Measurement = {
     ...common,
-    aloneReason,
     rows: [row('git status with cache: true', 'cached', 'cachedOnDisk', targets.cachedGitStatus)],
     async open(subject) {
       const project = await subject.once(openWithGit);
       const path = join(project.directory, 'paddock.yml');
       const manifest = parseDocument(readFileSync(path, 'utf8'));
-      // Release 0.10 writes the share in all.vars.
-      const owner = manifest.hasIn(['all', 'vars', 'vm_shares']) ? ['vars'] : ['hosts', '10.10.10.10'];
-      manifest.setIn(['all', ...owner, 'vm_shares', 0, 'cache'], true);
+      manifest.setIn(['all', 'hosts', '10.10.10.10', 'vm_shares', 0, 'cache'], true);
       writeFileSync(path, String(manifest));
       await run(project.lab, ['reload', '--shares', 'dev']);
       return () => recordStatus(subject, project, 'cached');
     },
   };
-  return [exec, uncached, cached];
+  return [uncached, cached];
 }
 
 /** The repeated run shares the session of the first, so nothing that precedes a command affects it. */

@@ -20,7 +20,6 @@ export function shareWatchSuites({ guestRounds }: Options): Suite[] {
   const watch: Measurement = {
     groups: ['share', 'share-watch'],
     rounds: guestRounds,
-    aloneReason: 'earlier releases have no watch',
     rows: [
       { name: 'From a host edit to its event in the guest', series: 'event', target: targets.watchEvent },
       { name: 'Peak memory for watching 100,000 files', series: 'memory', unit: 'MiB', target: targets.watchMemory },

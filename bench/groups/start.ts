@@ -12,9 +12,8 @@ import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import type { Subject } from '../subject.ts';
 import { targets } from '../targets.mjs';
-import { openStandIn } from './boot.ts';
 
-const common = { groups: ['develop', 'start'], skipReason: rootSkipReason };
+const common = { groups: ['start'], skipReason: rootSkipReason };
 const idleMs = 30_000;
 /** The work that follows a login has ended by then. */
 const settleMs = 10_000;
@@ -29,23 +28,24 @@ const client = `"$@" | { read -r _ || exit; start=\${EPOCHREALTIME/[.,]}
   until read -r _ </dev/tcp/127.0.0.1/3000; do sleep 0.01; done 2>/dev/null; echo $((\${EPOCHREALTIME/[.,]} - start)); }`;
 
 export function startSuites({ guestRounds: rounds }: Options): Suite[] {
-  const onDebian13 = { ...starts('the Debian 13 stand-in', rounds, debian13Node), groups: ['start-debian13'] };
-  return [
-    [starts('a Debian node', rounds, devNode), firstAnswer(2 * rounds), repeatedExec(3 * rounds), idleNode()],
-    [onDebian13],
-  ];
+  return [[starts(rounds), firstAnswer(2 * rounds), repeatedExec(3 * rounds), idleNode()]];
 }
 
-function starts(name: string, rounds: number, openNode: (subject: Subject) => Promise<Lab>): Measurement {
+function starts(rounds: number): Measurement {
   return {
     ...common,
     rounds,
     rows: [
-      { name: `start of ${name}`, series: 'start', baselineCommit: releases['0.11.0'].commit, target: targets.start },
-      { name: `stop of ${name}`, series: 'stop' },
+      {
+        name: 'start of a Debian node',
+        series: 'start',
+        baselineCommit: releases['0.11.0'].commit,
+        target: targets.start,
+      },
+      { name: 'stop of a Debian node', series: 'stop' },
     ],
     async open(subject) {
-      const lab = await subject.once(openNode);
+      const lab = await subject.once(devNode);
       return async () => {
         for (const command of ['stop', 'start']) await subject.time(command, () => run(lab, [command]));
         await lab.guest('meta', 'systemctl is-system-running --wait');
@@ -144,10 +144,6 @@ async function devNode(subject: Subject): Promise<Lab> {
 
 async function plainNode(subject: Subject): Promise<Lab> {
   return boot(await openDebianLab(subject, debianManifest.replace('1GiB', '2GiB')));
-}
-
-async function debian13Node(subject: Subject): Promise<Lab> {
-  return boot(await openStandIn(subject, 'debian', 'bios'));
 }
 
 async function boot(lab: Lab): Promise<Lab> {

@@ -89,14 +89,7 @@ function restores(rounds: number): Measurement {
   return {
     ...common,
     rounds,
-    rows: [
-      { ...row('snapshot restore, until a command answers', 'restore'), target: targets.restoreAgainstVagrant },
-      row('snapshot restore --no-wait, until a command answers', 'noWait', 'restore'),
-      {
-        ...row('snapshot restore --no-wait, until it exits', 'noWait.exit', 'restore.exit'),
-        target: targets.noWaitAgainstVagrant,
-      },
-    ],
+    rows: [{ ...row('snapshot restore, until a command answers', 'restore'), target: targets.restoreAgainstVagrant }],
     async open(subject) {
       const { lab, vagrant } = await subject.once(bothTools);
       await saveWithMarker(lab, 'bench');
@@ -107,13 +100,11 @@ function restores(rounds: number): Measurement {
       }
       const timeRestore = (series: string, tool: Runner, flags: string[], answer: string[]) =>
         subject.time(series, async () => {
-          await subject.time(`${series}.exit`, () => run(tool, [...restore, ...flags]));
+          await run(tool, [...restore, ...flags]);
           await run(tool, answer);
         });
       return async (round) => {
         await timeRestore('paddock.restore', lab, ['--yes'], paddockTrue);
-        await lab.guest('meta', deleteMarker);
-        await timeRestore('paddock.noWait', lab, ['--yes', '--no-wait'], paddockTrue);
         await lab.guest('meta', deleteMarker);
         if (!vagrant) return;
         await timeRestore('vagrant.restore', vagrant, ['--no-provision'], vagrantSsh('true'));
@@ -125,8 +116,8 @@ function restores(rounds: number): Measurement {
   };
 }
 
-function row(name: string, series: string, baseline = series): Row {
-  return { name: `Vagrant: ${name}`, series: `paddock.${series}`, baseline: `vagrant.${baseline}` };
+function row(name: string, series: string): Row {
+  return { name: `Vagrant: ${name}`, series: `paddock.${series}`, baseline: `vagrant.${series}` };
 }
 
 async function bothTools(subject: Subject): Promise<{ lab: Lab; vagrant?: VagrantPeer }> {

@@ -51,12 +51,11 @@ test.each([
 });
 
 test.each([
-  ['the median ratio within each round', time, [10, 60, 90], [10, 30, 10], 2],
-  ['the ratio to a baseline that ran once', time, [10, 30], [100], 0.2],
-  ['the median without a baseline', time, [1, 9, 2], undefined, 2],
-  ['the maximum on request', { ...time, usesMaximum: true }, [1, 9, 2], undefined, 9],
-])('a result is %s', (_name, row, values, baseline, result) => {
-  expect(resultOf(row, { values, baseline })).toBe(result);
+  ['the median ratio within each round', [10, 60, 90], [10, 30, 10], 2],
+  ['the ratio to a baseline that ran once', [10, 30], [100], 0.2],
+  ['the median without a baseline', [1, 9, 2], undefined, 2],
+])('a result is %s', (_name, values, baseline, result) => {
+  expect(resultOf({ values, baseline })).toBe(result);
 });
 
 test('a goal is a maximum for a time, and a minimum for a throughput', () => {

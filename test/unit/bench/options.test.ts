@@ -39,5 +39,4 @@ test.each([
 ])('with the groups %j, the clone shares the guests of "%s"', (groups, name) => {
   const suite = suitesOf(groups).find((names) => names.includes('clone of a Debian node'));
   expect(suite).toEqual(expect.arrayContaining(['First up of a Debian node', name]));
-  expect(suite).not.toContain('First clone with 2 GiB written');
 });
