@@ -4,6 +4,9 @@ import { chmodSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Lab } from '../open-lab.ts';
 
+/** Installs the files of `stageHostGit` in a guest that has them in /tmp/git-tools. Needs root there. */
+export const installStagedGit = 'mv /tmp/git-tools /tools; ln -s /tools/bin/git /usr/bin/git; sync';
+
 /** Fills a directory that the guest has at `root`. Its `bin` goes on the guest's PATH. */
 export function stageHostGit(directory: string, root = '/tools'): void {
   mkdirSync(join(directory, 'bin'), { recursive: true });
@@ -19,8 +22,7 @@ export async function installHostGit(lab: Lab, node: string): Promise<void> {
   const tools = join(lab.folder, 'git-tools');
   stageHostGit(tools);
   await lab.check(['cp', '-r', tools, `${node}:/tmp/git-tools`]);
-  const script = 'mv /tmp/git-tools /tools; ln -s /tools/bin/git /usr/bin/git; sync';
-  await lab.guest(node, script, { sudo: true, errexit: true });
+  await lab.guest(node, installStagedGit, { sudo: true, errexit: true });
 }
 
 /** The host of `qemu10` has no Git. This copies Git to `directory`, and returns a PATH that also has it. */

@@ -6,6 +6,7 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { bundleScript } from '../../fakes/bundle-script.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { unpackPackage } from '../../lab/releases/built-package.ts';
+import { expectFetchFromNode } from '../../lab/releases/fetch-from-node.ts';
 import { checkout } from '../../lab/checkout.ts';
 import { commandsOf } from '../../lab/commands.ts';
 import { prepareCondaPackage } from '../../lab/packages/conda-package.ts';
@@ -43,6 +44,11 @@ test("a lab runs a playbook, which sees the user's own Node.js", async () => {
   expect(output).toContain('node-1');
   await paddock.check('purge --yes');
   expect(lab.vms()).toEqual([]);
+});
+
+test('Git fetches the work of a private checkout', async () => {
+  const { lab, shell } = openProject('');
+  await expectFetchFromNode(lab.folder, 'local-mini', (script) => shell.output([`unset PADDOCK_HOME; ${script}`]));
 });
 
 test('the converter writes a manifest that plans', async () => {

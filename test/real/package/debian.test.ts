@@ -6,6 +6,7 @@ import { execa } from 'execa';
 import { expect, test } from 'vitest';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { builtPackage } from '../../lab/releases/built-package.ts';
+import { expectFetchFromNode } from '../../lab/releases/fetch-from-node.ts';
 import { openDebianRoot } from '../../lab/hosts/debian-root.ts';
 import { prepareMiniImage } from '../../lab/images/mini-image.ts';
 import { commitWorkingTree } from '../../lab/releases/source-repository.ts';
@@ -13,7 +14,7 @@ import { oneNode, twoNodes } from '../../lab/two-nodes.ts';
 
 const options = { timeout: 60 * 60_000 };
 
-test('apt install and paddock up boot a node on trixie', options, async () => {
+test('apt install and paddock up boot a node on trixie, and Git fetches from it', options, async () => {
   const host = await openDebianRoot('trixie');
   const deb = await host.add(builtPackage('deb'));
   await expectRecommended(host, deb, ['virtiofsd', 'uidmap']);
@@ -22,10 +23,12 @@ test('apt install and paddock up boot a node on trixie', options, async () => {
   expect((await host.paddock.json('up')).nodes).toMatchObject([{ name: 'meta' }]);
   expect(await host.paddock.guest('meta', 'hostname')).toBe('meta\n');
   expect(JSON.parse(await host.user.output('paddock-inventory --list')).all.hosts).toEqual(['10.10.10.10']);
-  expect(await host.user.output('git-remote-paddock --help')).toContain('paddock::');
   expect(await host.root.run(['sh', '-c', 'command -v node || command -v nodejs'])).toMatchObject({ stdout: '' });
   expect(await host.root.output('dpkg --verify paddock')).toBe('');
   await host.paddock.check('purge --yes');
+
+  await install(host, 'git');
+  await expectFetchFromNode(host.home, 'local-guest', (script) => host.user.output(['sh', '-ec', script]));
 });
 
 test('a lab keeps running while the package is upgraded, removed and installed again', options, async () => {
