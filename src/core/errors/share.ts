@@ -81,7 +81,7 @@ export const shareTexts = {
     node: NodeName;
     /** Absent for a work directory. */
     step?: string;
-    /** Set if `up` ends without a work directory. Repeating it does not help. */
+    /** Set if a command ends without a work directory. Repeating it does not help. */
     repair?: WorkdirRepair;
     guest: string;
     problem: string | null;
@@ -100,7 +100,7 @@ export const shareTexts = {
       "Steps do not run on a node until all of its shares are mounted, because they would use the guest's own disk instead. Fix the cause and run up, or skip the steps with --no-provision.",
     details: [
       'Inside a share with workdir: true, ssh and exec also need that share. They still work from other directories.',
-      'up fails while a share with workdir: true is not mounted, even without steps.',
+      'A command that starts or resizes a node fails while a share with workdir: true is not mounted, even without steps.',
     ],
     commands: ['up', 'doctor'],
   }),

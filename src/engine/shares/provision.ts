@@ -1,16 +1,16 @@
-// Keeps a step from running without a share, and `up` from succeeding without a work directory. A step would miss its
-// files, or write them to the guest's own disk.
-import { failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+// Finds the unmounted shares that a step or a session needs. A step would miss its files, or write them to the guest's
+// own disk.
+import type { NodeName } from '../../core/base/primitives.ts';
+import { failure, type Failure } from '../../core/errors/result.ts';
 import { appliedLab, desiredSetup, missingMounts } from '../../core/guest/setup.ts';
 import { setupProblem } from '../../core/guest/warnings.ts';
 import type { ProvisionStep } from '../../core/provision/model.ts';
-import type { OperationReport } from '../../core/report/reports.ts';
+import type { NodeFailure } from '../../core/report/reports.ts';
 import { isWorkdir } from '../../core/spec/sessions.ts';
 import { recordedShareTransport, requestedShareTransport } from '../../core/shares/model.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { shareServerWarnings } from './inspect.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { withNodeFailures } from '../runtime/report.ts';
 import type { BootedGuests } from '../provision/cloud-init.ts';
 
 const serverExited = 'its server on the host has exited';
@@ -42,21 +42,21 @@ export function findUnmountedShares(
   );
 }
 
-/** Fails a complete `up` that has left a share with `workdir` unmounted. Its guest setup has just tried to mount it. */
-export async function requireWorkdirs(ports: EnginePorts, report: OperationReport): Promise<Result<OperationReport>> {
-  if (report.status !== 'complete') return ok(report);
-  const read = await ports.store.read();
-  if (!read.ok) return read;
-  const failures = report.nodes.flatMap(({ name: node }) => {
-    const record = read.value?.nodes[node];
-    const applied = read.value?.lab?.applied[node];
+/** Relies on the last guest setup of these nodes, which has tried to mount their work directories. */
+export function findWorkdirFailures(
+  ports: EnginePorts,
+  state: LabState | null,
+  nodes: readonly NodeName[],
+): readonly NodeFailure[] {
+  return nodes.flatMap((node) => {
+    const record = state?.nodes[node];
+    const applied = state?.lab?.applied[node];
     if (record === undefined || applied?.sessions?.workdirs === undefined) return [];
     return record.spec.shares
       .filter(({ guest }) => isWorkdir(applied, guest))
       .flatMap(({ guest }) => workdirFailure(ports, record, guest) ?? [])
       .map((each) => ({ node, stage: 'set_up_guest' as const, failure: each }));
   });
-  return ok(withNodeFailures(report, failures));
 }
 
 function workdirFailure(ports: EnginePorts, record: NodeRecord, guest: string): Failure | null {

@@ -108,10 +108,10 @@ const setUpGuest: Effect<'set_up_guest'> = async (context, permit, recordUpdate)
   if (isReseedDue(record)) await wakeShares(context.ports, record);
   const copied = await copyCheckouts(context, recordUpdate, () => awaitLogin(context, record, target.value));
   if (!copied.ok) return copied;
-  await prepareShares(context.ports, record, { occasion: 'setup', signal: context.signal });
+  const recordOutcome = recordSetup(context, result.value);
+  await prepareShares(context.ports, recordOutcome(record), { occasion: 'setup', signal: context.signal });
   // The script reseeds first. If it did not run to its end, the reseed stays due.
   const isSeedDelivered = isReseedDue(record) && ready.value.scriptResult?.ok === true;
-  const recordOutcome = recordSetup(context, result.value);
   const { instanceId, possibleCpus, hasMemoryDriver, has9p = null, kernel, login } = ready.value.info;
   const reported = { ...login, ...(kernel !== undefined && { kernel }) };
   announceGuestReport(context.ports, record, reported);

@@ -22,6 +22,7 @@ import type { OperationReport } from '../../core/report/reports.ts';
 import { has9pShares } from '../../core/shares/model.ts';
 import { describeMissingMmap } from '../../core/shares/semantics.ts';
 import { labPaths } from '../../core/state/paths.ts';
+import { requireWorkdirs } from '../../engine/inspect/mounts.ts';
 import type { Preview } from '../../engine/runtime/mutation.ts';
 import type { PlannedRequest } from '../../engine/runtime/ports.ts';
 import type { ChangeResult } from '../implement.ts';
@@ -121,14 +122,7 @@ async function applyManifest(
   } else {
     report = await converge(ports, planned.value, prefetch);
   }
-  const workdirNodes = manifest.desired?.nodes
-    .filter(({ sessions }) => sessions?.workdirs !== undefined)
-    .map(({ spec }) => spec.name);
-  const hasWorkdir = workdirNodes === undefined || workdirNodes.length > 0;
-  if (report.ok && hasWorkdir && application.command === 'up' && planned.value.wait) {
-    const { requireWorkdirs } = await import('../../engine/shares/provision.ts');
-    report = await requireWorkdirs(ports, report.value);
-  }
+  if (report.ok && planned.value.wait) report = await requireWorkdirs(ports, report.value);
   if (!report.ok) return report;
   await announceNodes(ports, planned.value, prefetch);
   const { operationId } = report.value;
@@ -138,7 +132,10 @@ async function applyManifest(
   const dropped = droppedOverrideNotices(replaced, desired, scope);
   for (const notice of dropped) ports.events.emit({ kind: 'note', text: formatNotice(notice) });
   const notices = [...(desired?.notices ?? []), ...dropped];
-  return ok({ report: report.value, scope, source, notices, savedManifest, workdirNodes: workdirNodes ?? [] });
+  const workdirNodes = (manifest.desired?.nodes ?? [])
+    .filter(({ sessions }) => sessions?.workdirs !== undefined)
+    .map(({ spec }) => spec.name);
+  return ok({ report: report.value, scope, source, notices, savedManifest, workdirNodes });
 }
 
 /** Follows the work, because a guest reports its kernel, and a step has its result, only then. */

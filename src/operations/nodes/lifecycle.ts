@@ -21,7 +21,7 @@ import { decideNeeds, type Need, type NodeNeed, type Review } from '../../engine
 import { assessedReport } from '../../engine/assess/outcome.ts';
 import { WorkGuard } from '../../engine/checkouts/work.ts';
 import { checkLabContents } from '../../engine/inspect/lab-contents.ts';
-import { requireMountedDisks } from '../../engine/inspect/mounts.ts';
+import { requireMounts } from '../../engine/inspect/mounts.ts';
 import { preferOrphanFailure } from '../../engine/inspect/orphans.ts';
 import { checkMemorySavable } from '../../engine/preflight/saved-vm.ts';
 import { requireUnchanged } from '../../engine/runtime/confirmation.ts';
@@ -133,7 +133,7 @@ async function bringUp(
   request: StateRequest,
 ): Promise<Result<OperationReport>> {
   const report = await runLifecycleCommand(ports, { command, request, confirm: null });
-  return request.wait === false ? report : requireMountedDisks(ports, report, request.signal);
+  return request.wait === false ? report : requireMounts(ports, report, request.signal);
 }
 
 /** Users need these commands to free space, so they may delete old state versions in order to run. */

@@ -29,7 +29,7 @@ import { warning } from '../../core/warnings/catalog.ts';
 import { assessHost, type HostAssessment } from '../../engine/assess/host.ts';
 import type { HostNeed } from '../../engine/assess/workload.ts';
 import { findWork, keepingLine } from '../../engine/checkouts/work.ts';
-import { requireMountedDisks } from '../../engine/inspect/mounts.ts';
+import { requireMounts } from '../../engine/inspect/mounts.ts';
 import { requireVms } from '../../engine/inspect/vms.ts';
 import { checkNodeFiles } from '../../engine/preflight/storage.ts';
 import { type Mutation, type Preview, previewInLab } from '../../engine/runtime/mutation.ts';
@@ -66,7 +66,7 @@ export async function restoreSnapshot(
 ): Promise<Result<OperationReport>> {
   const mutation = restoreMutation(ports, request);
   const report = await withSwitchRepair(ports, mutation.lock, () => runSnapshotCommand(ports, mutation));
-  return requireMountedDisks(ports, report, request.signal);
+  return requireMounts(ports, report, request.signal);
 }
 
 export function previewSnapshotRestore(ports: EnginePorts, request: RestoreSnapshotRequest): Promise<Result<Preview>> {

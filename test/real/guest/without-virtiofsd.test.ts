@@ -18,10 +18,13 @@ const hiding = [
 ];
 
 withRealQemu(() => {
-  test('up fails while an imported image without 9p cannot mount its work directory', async () => {
+  test('up, restart and reload fail while an imported image without 9p cannot mount its work directory', async () => {
     const sharing = oneNode
       .replace('local-mini', 'local-own')
-      .replace('nodename: meta', 'nodename: meta, vm_shares: [{ host: src, guest: /src, workdir: true }]');
+      .replace(
+        'nodename: meta',
+        'nodename: meta, vm_shares: [{ host: src, guest: /src, workdir: true, readonly: false, guest_dirs: [deps] }]',
+      );
     const opened = openLab({ manifest: sharing });
     onTestFinished(() => opened.close());
     const cwd = join(opened.folder, 'src');
@@ -31,8 +34,11 @@ withRealQemu(() => {
     const { digest } = JSON.parse(readFileSync(join(images, 'local-mini.amd64.json'), 'utf8'));
     await own.check(['image', 'import', join(images, `${digest.replace(':', '-')}.qcow2`), '--name', 'own']);
     const failed = { exit: 4, json: { reason: 'share_not_mounted', next: ['paddock doctor'] } };
-    expect(await own.runJson('up', { under: hiding })).toMatchObject(failed);
-    expect(await own.runJson('up', { under: hiding })).toMatchObject(failed);
+    for (const command of ['up', 'up', 'restart meta', 'reload --shares']) {
+      const result = await own.runJson(command, { under: hiding });
+      expect(result, command).toMatchObject(failed);
+      expect(JSON.stringify(result), command).not.toMatch(/share_unprotected|could not be set up/u);
+    }
     await own.check('restart meta');
     await own.check('up');
     expect(await own.output('exec -- pwd', { cwd })).toBe('/src\n');
