@@ -107,7 +107,9 @@ function restores(rounds: number): Measurement {
         await timeRestore('paddock.restore', lab, ['--yes'], paddockTrue);
         await lab.guest('meta', deleteMarker);
         if (!vagrant) return;
-        await timeRestore('vagrant.restore', vagrant, ['--no-provision'], vagrantSsh('true'));
+        const timeVagrant = () => timeRestore('vagrant.restore', vagrant, ['--no-provision'], vagrantSsh('true'));
+        // Vagrant's restore does not wait for the guest, so its next login can fail. That attempt gives no sample.
+        await timeVagrant().catch(timeVagrant);
         if (round < rounds - 1) return;
         await run(vagrant, vagrantSsh(deleteMarker));
         await vagrant.close();
