@@ -29,6 +29,9 @@ test.each(Object.entries(installations))('an ordinary user can install from %s',
   const installed = join(lab.folder, '.local', 'lib', 'node_modules', 'paddock');
   expect(shipped.filter((file) => !existsSync(join(installed, file)))).toEqual([]);
   expect((await run('paddock --version')).stdout).toBe(version);
+  expect((await run('git-remote-paddock --help')).stdout).toContain('paddock::');
+  await run('paddock init --image u24 --cpu 1 --mem 1GiB');
+  expect(JSON.parse((await run('paddock plan --json')).stdout).nodes).toMatchObject([{ outcome: 'create' }]);
   await expectFetchFromNode(lab.folder, 'u24', async (script) => (await run(script)).stdout);
   expect(JSON.parse((await run('cd ~/shop && paddock-inventory --list')).stdout).all.hosts).toHaveLength(1);
 });

@@ -23,6 +23,7 @@ test('apt install and paddock up boot a node on trixie, and Git fetches from it'
   expect((await host.paddock.json('up')).nodes).toMatchObject([{ name: 'meta' }]);
   expect(await host.paddock.guest('meta', 'hostname')).toBe('meta\n');
   expect(JSON.parse(await host.user.output('paddock-inventory --list')).all.hosts).toEqual(['10.10.10.10']);
+  expect(await host.user.output('git-remote-paddock --help')).toContain('paddock::');
   expect(await host.root.run(['sh', '-c', 'command -v node || command -v nodejs'])).toMatchObject({ stdout: '' });
   expect(await host.root.output('dpkg --verify paddock')).toBe('');
   await host.paddock.check('purge --yes');
