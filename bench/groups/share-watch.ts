@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { servicePids } from '../../test/lab/processes/lab-service.ts';
 import { installPython } from '../../test/lab/shares/host-programs.ts';
 import { followEvents, installTools, watchManifest } from '../../test/lab/shares/share-watch.ts';
+import { cpuMs } from '../cpu-time.ts';
 import { openMiniLab, run } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
@@ -42,9 +43,9 @@ export function shareWatchSuites({ guestRounds }: Options): Suite[] {
       // The first scan ends, and V8 collects its garbage.
       await sleep(2 * idleSeconds * 1000);
       return async (round) => {
-        const beforeMs = sum(pids.map(cpuTimeMs));
+        const beforeMs = cpuMs(pids);
         await sleep(idleSeconds * 1000);
-        subject.record('idle', (sum(pids.map(cpuTimeMs)) - beforeMs) / idleSeconds);
+        subject.record('idle', (cpuMs(pids) - beforeMs) / idleSeconds);
         const timesMs = [];
         for (let edit = 0; edit < editsPerRound; edit += 1) {
           const startedMs = performance.now();
@@ -73,12 +74,6 @@ function createTree(root: string): void {
 
 function readProcess(pid: number, name: string): string {
   return readFileSync(`/proc/${pid}/${name}`, 'utf8');
-}
-
-/** The user and system time of all threads, which Linux counts in ticks of 10 ms. */
-function cpuTimeMs(pid: number): number {
-  const fields = readProcess(pid, 'stat').split(') ').at(-1).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * 10;
 }
 
 function peakMemoryMiB(pid: number): number {
