@@ -108,7 +108,7 @@ function restores(rounds: number): Measurement {
         await lab.guest('meta', deleteMarker);
         if (!vagrant) return;
         const timeVagrant = () => timeRestore('vagrant.restore', vagrant, ['--no-provision'], vagrantSsh('true'));
-        // Vagrant's restore does not wait for the guest, so its next login can fail. That attempt gives no sample.
+        // Vagrant's login after its restore sometimes fails, for an unknown reason. A failed attempt gives no sample.
         await timeVagrant().catch(timeVagrant);
         if (round < rounds - 1) return;
         await run(vagrant, vagrantSsh(deleteMarker));
