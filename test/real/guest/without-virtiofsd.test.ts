@@ -18,7 +18,7 @@ const hiding = [
 ];
 
 withRealQemu(() => {
-  test('up, restart and reload fail while an imported image without 9p cannot mount its work directory', async () => {
+  test('each command that starts or resizes a node fails while an imported image without 9p cannot mount its work directory', async () => {
     const sharing = oneNode
       .replace('local-mini', 'local-own')
       .replace(
@@ -34,11 +34,21 @@ withRealQemu(() => {
     const { digest } = JSON.parse(readFileSync(join(images, 'local-mini.amd64.json'), 'utf8'));
     await own.check(['image', 'import', join(images, `${digest.replace(':', '-')}.qcow2`), '--name', 'own']);
     const failed = { exit: 4, json: { reason: 'share_not_mounted', next: ['paddock doctor'] } };
-    for (const command of ['up', 'up', 'restart meta', 'reload --shares']) {
+    const expectFailure = async (command) => {
       const result = await own.runJson(command, { under: hiding });
       expect(result, command).toMatchObject(failed);
       expect(JSON.stringify(result), command).not.toMatch(/share_unprotected|could not be set up/u);
-    }
+    };
+    for (const command of ['up', 'up', 'restart meta', 'reload --shares', 'recreate meta --yes'])
+      await expectFailure(command);
+    await own.check('snapshot save disks --disk-only');
+    await expectFailure('snapshot restore disks --yes');
+    await own.check('suspend');
+    await expectFailure('resume');
+    await own.check('stop');
+    await expectFailure('start');
+    writeFileSync(opened.manifest, sharing.replace('vm_disk: 1GiB', 'vm_disk: 2GiB'));
+    await expectFailure('resize meta');
     await own.check('restart meta');
     await own.check('up');
     expect(await own.output('exec -- pwd', { cwd })).toBe('/src\n');
