@@ -18,7 +18,7 @@ const hiding = [
 ];
 
 withRealQemu(() => {
-  test('each command that starts or resizes a node fails while an imported image without 9p cannot mount its work directory', async () => {
+  test('starting or resizing a node fails while an imported image without 9p cannot mount its work directory', async () => {
     const sharing = oneNode
       .replace('local-mini', 'local-own')
       .replace(
