@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from './checkout.ts';
-import { qemuProcesses } from './processes/vm-processes.ts';
+import { leftoverPids } from './processes/vm-processes.ts';
 
 const records = join(checkout, '.cache', 'test-labs');
 
@@ -23,7 +23,7 @@ export function removeAbandonedLabs() {
       // A command could start another VM, so the commands end first.
       for (const pid of readdirSync('/proc').filter((pid) => isCommandIn(folder, pid)))
         spawnSync('kill', ['-KILL', '--', `-${pid}`]);
-      for (const { pid } of qemuProcesses(folder)) spawnSync('kill', ['-KILL', String(pid)]);
+      for (const pid of leftoverPids(folder)) spawnSync('kill', ['-KILL', String(pid)]);
       spawnSync('rm', ['-rf', '--one-file-system', folder]);
     }
     rmSync(join(records, record), { force: true });

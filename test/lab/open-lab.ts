@@ -11,7 +11,7 @@ import { prepareMiniImage } from './images/mini-image.ts';
 import { openNetworkNamespace } from './network/network-namespace.ts';
 import { type RunningCommand, spawnCommand } from './run-command.ts';
 import { asUser, type HostOptions, prepareTestHost, withPrivateHostFiles } from './hosts/test-host.ts';
-import { qemuProcesses, type VmProcess, vmProcesses } from './processes/vm-processes.ts';
+import { leftoverPids, type VmProcess, vmProcesses } from './processes/vm-processes.ts';
 import { parseState } from './state/parse-state.ts';
 
 export interface LabOptions extends HostOptions {
@@ -192,8 +192,8 @@ interface Closing {
 async function close(folder: string, { children, undo }: Closing): Promise<void> {
   // Kill the group. Otherwise a command outlives strace and writes to the directory during its deletion.
   for (const command of children) await killCommand(command);
-  for (let round = 0; round < 100 && qemuProcesses(folder).length > 0; round += 1) {
-    for (const { pid } of qemuProcesses(folder)) killProcess(pid);
+  for (let round = 0; round < 100 && leftoverPids(folder).length > 0; round += 1) {
+    for (const pid of leftoverPids(folder)) killProcess(pid);
     await sleep(50);
   }
   undo?.();

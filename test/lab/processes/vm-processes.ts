@@ -19,6 +19,21 @@ export function qemuProcesses(folder: string): readonly VmProcess[] {
   return readdirSync('/proc').flatMap((entry) => (/^\d+$/u.test(entry) ? vmOf(Number(entry), folder) : []));
 }
 
+/** Lists what a cleanup must kill. A share's server exits with its VM only if that has connected, and a fake never does. */
+export function leftoverPids(folder: string): readonly number[] {
+  const servers = readdirSync('/proc').filter((entry) => /^\d+$/u.test(entry) && servesShareIn(folder, entry));
+  return [...qemuProcesses(folder).map(({ pid }) => pid), ...servers.map(Number)];
+}
+
+function servesShareIn(folder: string, pid: string): boolean {
+  try {
+    const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split(/[\0 ]/u);
+    return words.some((word) => word.startsWith(`--socket-path=${folder}/`));
+  } catch {
+    return false;
+  }
+}
+
 function vmOf(pid: number, folder: string): readonly VmProcess[] {
   try {
     const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
