@@ -10,42 +10,38 @@ export interface VmProcess {
 
 /** Lists the QEMU processes that use a path in the directory, sorted by node name. */
 export function vmProcesses(folder: string): readonly VmProcess[] {
-  const vms = qemuProcesses(folder).filter(({ uuid }) => uuid !== '');
-  return vms.sort((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-/** Also lists host links and gateways, which have no machine and no UUID. */
-export function qemuProcesses(folder: string): readonly VmProcess[] {
-  return readdirSync('/proc').flatMap((entry) => (/^\d+$/u.test(entry) ? vmOf(Number(entry), folder) : []));
+  return processesUsing(folder)
+    .map(({ pid, startTime, words }) => {
+      const name = words[words.indexOf('-name') + 1]?.replace(/^guest=/u, '') ?? '';
+      return { pid, startTime, name, uuid: uuidOf(words) };
+    })
+    .filter(({ uuid }) => uuid !== '')
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 /** Lists what a cleanup must kill. A share's server exits with its VM only if that has connected, and a fake never does. */
 export function leftoverPids(folder: string): readonly number[] {
-  const servers = readdirSync('/proc').filter((entry) => /^\d+$/u.test(entry) && servesShareIn(folder, entry));
-  return [...qemuProcesses(folder).map(({ pid }) => pid), ...servers.map(Number)];
+  // Host links and gateways have no machine and no UUID.
+  const isQemu = (words: string[]) => uuidOf(words) !== '' || words.includes('-nodefaults');
+  const servesShare = (words: string[]) => ` ${words.join(' ')}`.includes(` --socket-path=${folder}/`);
+  return processesUsing(folder)
+    .filter(({ words }) => isQemu(words) || servesShare(words))
+    .map(({ pid }) => pid);
 }
 
-function servesShareIn(folder: string, pid: string): boolean {
-  try {
-    const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split(/[\0 ]/u);
-    return words.some((word) => word.startsWith(`--socket-path=${folder}/`));
-  } catch {
-    return false;
-  }
+const uuidOf = (words: string[]) => (words.includes('-uuid') ? (words[words.indexOf('-uuid') + 1] ?? '') : '');
+
+function processesUsing(folder: string) {
+  return readdirSync('/proc').flatMap((entry) => (/^\d+$/u.test(entry) ? processOf(Number(entry), folder) : []));
 }
 
-function vmOf(pid: number, folder: string): readonly VmProcess[] {
+function processOf(pid: number, folder: string) {
   try {
     const words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
-    const uuid = words.includes('-uuid') ? (words[words.indexOf('-uuid') + 1] ?? '') : '';
-    if ((uuid === '' && !words.includes('-nodefaults')) || !words.some((word) => word.includes(`${folder}/`)))
-      return [];
+    if (!words.some((word) => word.includes(`${folder}/`))) return [];
     // Fields after the program's name, which may hold spaces: the state is the first, the start time the twentieth.
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)?.split(' ') ?? [];
-    if (stat[0] === 'Z') return [];
-    return [
-      { pid, startTime: stat[19] ?? '', name: words[words.indexOf('-name') + 1]?.replace(/^guest=/u, '') ?? '', uuid },
-    ];
+    return stat[0] === 'Z' ? [] : [{ pid, startTime: stat[19] ?? '', words }];
   } catch {
     return [];
   }
