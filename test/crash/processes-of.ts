@@ -1,14 +1,10 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
+import { processesUsing } from '../lab/processes/vm-processes.ts';
 
 /** Maps pids to command lines for all other processes that mention a path in the directory. */
 export function processesOf(folder: string): ReadonlyMap<number, string> {
-  const found = readdirSync('/proc').flatMap((entry): [number, string][] => {
-    const pid = Number(entry);
-    if (!Number.isInteger(pid) || pid === process.pid) return [];
-    const words = commandLine(pid);
-    return words.includes(`${folder}/`) ? [[pid, words]] : [];
-  });
-  return new Map(found);
+  const others = processesUsing(folder).filter(({ pid }) => pid !== process.pid);
+  return new Map(others.map(({ pid, words }) => [pid, words.join(' ')]));
 }
 
 /** Null if the process has ended. */
@@ -17,13 +13,5 @@ export function parentOf(pid: number): number | null {
     return Number(/^PPid:\s*(\d+)/mu.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]);
   } catch {
     return null;
-  }
-}
-
-function commandLine(pid: number): string {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ');
-  } catch {
-    return '';
   }
 }

@@ -31,7 +31,8 @@ export function leftoverPids(folder: string): readonly number[] {
 
 const uuidOf = (words: string[]) => (words.includes('-uuid') ? (words[words.indexOf('-uuid') + 1] ?? '') : '');
 
-function processesUsing(folder: string) {
+/** Lists the live processes whose command line has a path in the directory. */
+export function processesUsing(folder: string) {
   return readdirSync('/proc').flatMap((entry) => (/^\d+$/u.test(entry) ? processOf(Number(entry), folder) : []));
 }
 
