@@ -6,12 +6,12 @@ const allowedImports = {
   backends: ['host/git', 'host/system', 'ports', 'core'],
   host: ['ports', 'core'],
   convert: ['core'],
-  ui: ['api', 'core'],
-  api: ['engine', 'backends', 'host', 'convert', 'ports', 'core'],
-  operations: ['api', 'ui', 'engine', 'backends', 'host', 'convert', 'ports', 'core'],
-  cli: ['operations', 'api', 'ui', 'convert', 'ports', 'core'],
-  worker: ['operations', 'api', 'ui', 'ports', 'core'],
-  library: ['operations', 'api', 'ui', 'core'],
+  ui: ['lab', 'core'],
+  lab: ['engine', 'backends', 'host', 'convert', 'ports', 'core'],
+  operations: ['lab', 'ui', 'engine', 'backends', 'host', 'convert', 'ports', 'core'],
+  cli: ['operations', 'lab', 'ui', 'convert', 'ports', 'core'],
+  worker: ['operations', 'lab', 'ui', 'ports', 'core'],
+  library: ['operations', 'lab', 'ui', 'core'],
 };
 
 /** The declarations of the operations. They import only each other, and every layer may import them. */
@@ -66,8 +66,8 @@ module.exports = {
     {
       name: 'selection-has-one-entry',
       severity: 'error',
-      from: { path: '^src/', pathNot: '^src/api/selection/' },
-      to: { path: '^src/api/selection/', pathNot: '/selection\\.ts$' },
+      from: { path: '^src/', pathNot: '^src/lab/selection/' },
+      to: { path: '^src/lab/selection/', pathNot: '/selection\\.ts$' },
     },
     {
       name: 'core-packages',
@@ -91,15 +91,15 @@ module.exports = {
       from: { path: '^src/[^/]+\\.ts$' },
       to: {
         path: '^src/',
-        pathNot: '^src/(cli/|worker/|(api/version|core/spec/node-version|core/ansible/connection-routes|[^/]+)\\.ts$)',
+        pathNot: '^src/(cli/|worker/|(lab/version|core/spec/node-version|core/ansible/connection-routes|[^/]+)\\.ts$)',
       },
     },
     {
       name: 'compose-alone-builds',
       severity: 'error',
       from: {
-        path: '^src/(api|operations)/',
-        pathNot: '^src/(api/(compose|compose-state|adapters)|operations/remote/adapters)\\.ts$',
+        path: '^src/(lab|operations)/',
+        pathNot: '^src/(lab/(compose|compose-state|adapters)|operations/remote/adapters)\\.ts$',
       },
       to: { path: '^src/(host|backends)/' },
     },
@@ -120,7 +120,7 @@ module.exports = {
       comment: 'ui and the views render the results of operations, and never call an operation',
       from: { path: `^src/ui/|${views}` },
       to: {
-        path: '^src/(api|operations|engine)/',
+        path: '^src/(lab|operations|engine)/',
         pathNot: `^src/${specs}|${views}`,
         dependencyTypesNot: ['type-only'],
       },

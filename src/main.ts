@@ -1,6 +1,6 @@
 // The executable's entry point. Answers `--version` directly and loads the program for everything else.
 import { writeSync } from 'node:fs';
-import { version } from './api/version.ts';
+import { version } from './lab/version.ts';
 import { requireSupportedNode } from './require-node.ts';
 
 requireSupportedNode();

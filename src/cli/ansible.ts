@@ -11,7 +11,7 @@ export async function runAnsible(program: AnsibleRequest['program'], invocation:
   const terminal = invocation.global.format === 'text';
   const question = args.find((word) => ['-h', '--help', '--version'].includes(word));
   if (question !== undefined && terminal) {
-    const { describeAnsible } = await import('../api/adapters.ts');
+    const { describeAnsible } = await import('../lab/adapters.ts');
     const exit = await describeAnsible(program, question, { env, cwd: cwd ?? '/', signal });
     return passedThrough(exit);
   }

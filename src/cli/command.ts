@@ -1,7 +1,7 @@
 // The types of a CLI command, its invocation and its outcome.
-import type { Environment } from '../api/environment.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { Failed, Result } from '../core/errors/result.ts';
+import type { Environment } from '../lab/environment.ts';
 import type { Caller } from '../operations/render.ts';
 import type { CallName, ListedSpec, OptionName, OptionsOf } from '../operations/specs.ts';
 import type { NewFiles } from '../ports/host.ts';

@@ -1,8 +1,8 @@
 // Shows engine events as progress while a command runs.
-import type { Streams } from '../api/environment.ts';
 import { oneLine } from '../core/base/text.ts';
 import { fitToTerminal } from '../core/base/wrap.ts';
 import type { DisplayEvent } from '../core/events.ts';
+import type { Streams } from '../lab/environment.ts';
 import { eventLine } from '../ui/progress.ts';
 import { withNextLines } from '../ui/warnings.ts';
 import type { Invocation } from './command.ts';

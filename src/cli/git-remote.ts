@@ -1,10 +1,10 @@
 // The `git-remote-paddock` executable, which Git runs for a URL that starts with `paddock::`.
 import { readSync } from 'node:fs';
-import { chooseLab } from '../api/selection/selection.ts';
 import { attempt } from '../core/base/primitives.ts';
 import { oneLine } from '../core/base/text.ts';
 import { usageError } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
+import { chooseLab } from '../lab/selection/selection.ts';
 import { operations } from '../operations/call.ts';
 import { withLabAdvice } from '../operations/labs/advice.ts';
 import { openContext } from '../operations/open-context.ts';

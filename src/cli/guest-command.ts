@@ -1,9 +1,9 @@
 // Reads the node, the command and the variables from the arguments of `ssh` and `exec`, and explains common mistakes.
-import { labRegistry } from '../api/compose.ts';
-import type { OperationContext } from '../api/context.ts';
 import { fail, type Failed, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { notFoundStatus } from '../core/guest/session.ts';
 import { warning } from '../core/warnings/catalog.ts';
+import { labRegistry } from '../lab/compose.ts';
+import type { OperationContext } from '../lab/context.ts';
 import { operations, type RequestOf } from '../operations/call.ts';
 import type { OptionsOf } from '../operations/specs.ts';
 import type { CommandResult, Invocation } from './command.ts';
@@ -17,7 +17,7 @@ export async function readEnvironment(
   if (files.length + assignments.length === 0) return ok(undefined);
   if (assignments.some((each) => each.includes('=')))
     process.title = ['paddock', command, ...invocation.arguments].join(' ');
-  const { readVariables } = await import('../api/variables.ts');
+  const { readVariables } = await import('../lab/variables.ts');
   return readVariables({ files, assignments }, { ...invocation.environment, signal: invocation.signal });
 }
 

@@ -1,7 +1,7 @@
 // The commands that change the host's network or its hosts file, with sudo.
-import { describeLab } from '../api/environment.ts';
-import { noServer, requestedServer } from '../api/selection/selection.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
+import { describeLab } from '../lab/environment.ts';
+import { noServer, requestedServer } from '../lab/selection/selection.ts';
 import { confirmedCommandLine } from '../operations/command-line.ts';
 import {
   confirmHostChange,

@@ -1,7 +1,7 @@
 // Writes the files that a new manifest needs beside it, and reports what happened to each.
 import { basename, join } from 'node:path';
-import { hasText } from '../api/convert.ts';
 import { ok, type Result } from '../core/errors/result.ts';
+import { hasText } from '../lab/convert.ts';
 import type { Invocation } from './command.ts';
 import type { NewManifest } from './init-settings.ts';
 

@@ -1,17 +1,5 @@
 // Builds the manifest of `init dev`, which `up` also offers to write.
 import { basename, dirname, join, relative } from 'node:path';
-import {
-  checkCheckout,
-  directories,
-  findDependencyDirectories,
-  findProjectFiles,
-  findTrackedFiles,
-  inspectShare,
-  listDirectory,
-  readProjectFiles,
-} from '../api/compose.ts';
-import { downloadedImage } from '../api/default-image.ts';
-import { findCheckout, noServer, requestedServer } from '../api/selection/selection.ts';
 import { isBelow } from '../core/base/paths.ts';
 import { compareText, oneLine } from '../core/base/text.ts';
 import { ok, type Result, usageError } from '../core/errors/result.ts';
@@ -21,6 +9,18 @@ import { databaseDirectory, dockerStep, type FoundDirectory, toolDirectories } f
 import { choosePackages, toolchainFiles } from '../core/manifest/toolchains.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { describeOldGit, imageWithNewGit, suggestNewGit } from '../core/shares/git-formats.ts';
+import {
+  checkCheckout,
+  directories,
+  findDependencyDirectories,
+  findProjectFiles,
+  findTrackedFiles,
+  inspectShare,
+  listDirectory,
+  readProjectFiles,
+} from '../lab/compose.ts';
+import { downloadedImage } from '../lab/default-image.ts';
+import { findCheckout, noServer, requestedServer } from '../lab/selection/selection.ts';
 import type { Invocation } from './command.ts';
 import { type InitInvocation, type NewManifest, projectImage, readSettings } from './init-settings.ts';
 

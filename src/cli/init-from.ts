@@ -1,11 +1,11 @@
 // `init --from`: reads the options, converts the Vagrantfile and describes the result.
-import { type Conversion, convertVagrantfile, findVagrantfile, pathExists } from '../api/convert.ts';
 import { findingLines, findingsJson } from '../convert/findings.ts';
 import { providers } from '../convert/vagrant/recording.ts';
 import { oneLine } from '../core/base/text.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { boxFileRefusal, isBoxFile } from '../core/image/boxes.ts';
+import { type Conversion, convertVagrantfile, findVagrantfile, pathExists } from '../lab/convert.ts';
 import { manifestOfInventory } from './init-inventory.ts';
 import { checkImage, givenOptions, type InitInvocation, type NewManifest, sizeOptions } from './init-settings.ts';
 import { resolvePath } from './options.ts';

@@ -1,9 +1,5 @@
 // `init --from` for an Ansible inventory: reads the options, converts it and describes the result.
 import { dirname, relative, resolve } from 'node:path';
-import { type ConversionOptions, readStamp, withStamp } from '../api/conversion-stamp.ts';
-import { convertInventory, loadListing, readCertificateScript } from '../api/convert-inventory.ts';
-import { pathExists } from '../api/convert.ts';
-import { downloadedImage } from '../api/default-image.ts';
 import { describeFindings, findingLines, findingsJson, foldFindings } from '../convert/findings.ts';
 import type { Internet } from '../convert/inventory/internet.ts';
 import type { InventoryConversion, InventoryConversionRequest } from '../convert/inventory/placement.ts';
@@ -12,6 +8,10 @@ import { all, ok, type Result, usageError } from '../core/errors/result.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
 import { packagesEntry } from '../core/network/destinations.ts';
 import { canonicalJson } from '../core/spec/spec.ts';
+import { type ConversionOptions, readStamp, withStamp } from '../lab/conversion-stamp.ts';
+import { convertInventory, loadListing, readCertificateScript } from '../lab/convert-inventory.ts';
+import { pathExists } from '../lab/convert.ts';
+import { downloadedImage } from '../lab/default-image.ts';
 import type { OptionName, OptionsOf } from '../operations/specs.ts';
 import type { Invocation } from './command.ts';
 import { internetOption, overlapWarnings } from './init-internet.ts';

@@ -1,5 +1,4 @@
 // Reads the options of `init`, and builds the manifest of a preset.
-import { downloadedImage } from '../api/default-image.ts';
 import type { CommandFormatter } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { findCatalogImage, nearestImageName } from '../core/image/catalog.ts';
@@ -10,6 +9,7 @@ import { checkAddresses } from '../core/manifest/validate.ts';
 import { variables } from '../core/manifest/variables.ts';
 import { overlaps } from '../core/network/bridge.ts';
 import { ipv4Octets } from '../core/spec/units.ts';
+import { downloadedImage } from '../lab/default-image.ts';
 import { initPresets, presetNames } from '../operations/apply/spec.ts';
 import type { OptionName, OptionsOf } from '../operations/specs.ts';
 import type { Invocation } from './command.ts';

@@ -1,10 +1,10 @@
 // `init`: writes a new manifest, and gives its project a lab.
 import { dirname, join, relative } from 'node:path';
-import { directories } from '../api/compose.ts';
-import { findCheckout, initProject, labOption, type LabQuery, selectLab } from '../api/selection/selection.ts';
 import { oneLine } from '../core/base/text.ts';
 import type { CommandFormatter } from '../core/errors/classes.ts';
 import { type Result, usageError } from '../core/errors/result.ts';
+import { directories } from '../lab/compose.ts';
+import { findCheckout, initProject, labOption, type LabQuery, selectLab } from '../lab/selection/selection.ts';
 import { formatCommand, type InvocationOptions, takesManifest } from '../ui/errors.ts';
 import type { CommandResult, Invocation } from './command.ts';
 import type { Companion } from './init-companions.ts';

@@ -1,8 +1,8 @@
 // The `paddock-inventory` executable, which implements Ansible's protocol for inventory scripts.
 import type { Writable } from 'node:stream';
-import { manifestVariable } from '../api/environment.ts';
 import { scriptHostVariables, scriptInventory } from '../core/ansible/connections.ts';
 import { attempt } from '../core/base/primitives.ts';
+import { manifestVariable } from '../lab/environment.ts';
 import { readDynamicInventory } from '../operations/access/dynamic-inventory.ts';
 import { commandFailureJson, failureLines } from '../ui/errors.ts';
 

@@ -1,7 +1,7 @@
 // Presents the output of a command or script that runs on several nodes.
-import type { OutputSink } from '../api/context.ts';
 import type { Result } from '../core/errors/result.ts';
 import type { ProvisionReport } from '../core/report/reports.ts';
+import type { OutputSink } from '../lab/context.ts';
 import { failedOutcome, success } from '../ui/outcomes.ts';
 import { LinePrefixer } from '../ui/progress.ts';
 import type { CommandOutcome } from './command.ts';

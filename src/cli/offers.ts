@@ -1,11 +1,11 @@
 // On a terminal, turns the advice of some errors into a question. run.ts follows the advice and repeats the command.
-import { askUser } from '../api/compose.ts';
-import { holdsHome } from '../api/selection/selection.ts';
 import { oneLine, shellQuote } from '../core/base/text.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { fail, failure, type Failure, ok, type Result } from '../core/errors/result.ts';
 import { findCatalogImage } from '../core/image/catalog.ts';
+import { askUser } from '../lab/compose.ts';
+import { holdsHome } from '../lab/selection/selection.ts';
 import type { CallName } from '../operations/specs.ts';
 import { commandArguments, formatCommand } from '../ui/errors.ts';
 import type { Invocation } from './command.ts';

@@ -1,10 +1,10 @@
 // Writes the outcome of a command in the requested format and chooses the exit status.
 import type { Writable } from 'node:stream';
-import type { Streams } from '../api/environment.ts';
 import { classifyWriteError, unreachable, type WriteOutcome } from '../core/base/primitives.ts';
 import { fitToTerminal, type TextDestination } from '../core/base/wrap.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
+import type { Streams } from '../lab/environment.ts';
 import {
   commandFailureJson,
   type CommandFailureJson,

@@ -1,10 +1,10 @@
 // Parses the command line against the command table.
 import { isUtf8 } from 'node:buffer';
 import { Command as Parser, CommanderError, InvalidArgumentError, Option } from 'commander';
-import { readRawCommandLine } from '../api/compose.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
 import { parseAddress } from '../core/spec/addresses.ts';
+import { readRawCommandLine } from '../lab/compose.ts';
 import { aliases } from './aliases.ts';
 import type { Command, GlobalOptions, Invocation, OptionSpec } from './command.ts';
 import { argumentSyntax, commandOverview, everydayHelp, introduction, parentSummary, topLevelName } from './help.ts';

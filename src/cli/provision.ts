@@ -1,8 +1,8 @@
 // `provision`: runs the steps of the manifest, or a single script.
-import type { OperationContext } from '../api/context.ts';
 import { hideExtraVariables } from '../core/ansible/playbook-arguments.ts';
 import { ok } from '../core/errors/result.ts';
 import type { ProvisionReport } from '../core/report/reports.ts';
+import type { OperationContext } from '../lab/context.ts';
 import { operations } from '../operations/call.ts';
 import { render, viewContext } from '../operations/perform.ts';
 import type { OptionsOf } from '../operations/specs.ts';

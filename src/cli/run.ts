@@ -1,10 +1,4 @@
 // Runs one command line, from parsing to output and exit status.
-import { checkLabAgents } from '../api/agent.ts';
-import { askUser, createNewFiles, labRegistry } from '../api/compose.ts';
-import { describeLab, type Environment, type SelectedLab, type Streams } from '../api/environment.ts';
-import { chooseLab, type LabChoice } from '../api/selection/selection.ts';
-import { rejectOnStall } from '../api/stall.ts';
-import { describeUndecodableDirectory } from '../api/working-directory.ts';
 import { attempt } from '../core/base/primitives.ts';
 import { oneLine } from '../core/base/text.ts';
 import { columnsOf } from '../core/base/wrap.ts';
@@ -12,6 +6,12 @@ import { exitCodes } from '../core/errors/classes.ts';
 import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import { imageVariable, repeatedImage } from '../core/manifest/image-override.ts';
+import { checkLabAgents } from '../lab/agent.ts';
+import { askUser, createNewFiles, labRegistry } from '../lab/compose.ts';
+import { describeLab, type Environment, type SelectedLab, type Streams } from '../lab/environment.ts';
+import { chooseLab, type LabChoice } from '../lab/selection/selection.ts';
+import { rejectOnStall } from '../lab/stall.ts';
+import { describeUndecodableDirectory } from '../lab/working-directory.ts';
 import { finishCall } from '../operations/finish-call.ts';
 import { withLabAdvice } from '../operations/labs/advice.ts';
 import { describeException, openContext } from '../operations/open-context.ts';
@@ -35,7 +35,7 @@ import {
 } from './parse.ts';
 import { callName, runCommand } from './run-command.ts';
 
-export { handleSignals } from '../api/compose.ts';
+export { handleSignals } from '../lab/compose.ts';
 
 interface CliHost {
   readonly process: Streams & { readonly env: Invocation['env']; cwd(): string };

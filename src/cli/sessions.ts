@@ -1,9 +1,9 @@
 // `ssh`, `exec` and `console`, which give the user's terminal to a guest.
-import { type OperationContext, readingStateOnce } from '../api/context.ts';
 import { ok, type Result, usageError } from '../core/errors/result.ts';
 import { findRelativeSocket, type Forwarding, shellCommand } from '../core/guest/session.ts';
 import { sshErrorStatus } from '../core/guest/ssh.ts';
 import type { ProvisionReport } from '../core/report/reports.ts';
+import { type OperationContext, readingStateOnce } from '../lab/context.ts';
 import { operations, type RequestOf } from '../operations/call.ts';
 import type { OptionsOf } from '../operations/specs.ts';
 import { type CommandResult, hasTerminal, type Invocation, passedThrough } from './command.ts';

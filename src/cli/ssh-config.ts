@@ -1,7 +1,7 @@
 // `ssh-config --install` and `--remove`, which edit the user's SSH configuration.
-import { userSshConfig } from '../api/user-ssh-config.ts';
 import { shellQuote } from '../core/base/text.ts';
 import { includeLine } from '../core/guest/ssh.ts';
+import { userSshConfig } from '../lab/user-ssh-config.ts';
 import { operations } from '../operations/call.ts';
 import { formatCommand } from '../ui/errors.ts';
 import { success } from '../ui/outcomes.ts';

@@ -1,9 +1,9 @@
 // Async iteration helpers for commands that stream their output.
 import { spawn } from 'node:child_process';
 import { fstatSync } from 'node:fs';
-import type { Streams } from '../api/environment.ts';
 import { attempt } from '../core/base/primitives.ts';
 import type { Result } from '../core/errors/result.ts';
+import type { Streams } from '../lab/environment.ts';
 import { failedOutcome, type Output } from '../ui/outcomes.ts';
 import type { CommandOutcome, OutputChunk, OutputFormat, StreamOutcome } from './command.ts';
 

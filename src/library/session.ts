@@ -1,7 +1,7 @@
 // An open lab: its selection, the order of its calls, and its disposal.
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import type { OpenedLab, SelectedLab } from '../api/environment.ts';
+import type { OpenedLab, SelectedLab } from '../lab/environment.ts';
 import { readsManifest, specs } from '../operations/specs.ts';
 import type { OperationCall, WorkerRequest } from '../operations/worker-protocol.ts';
 import { checkOptions } from './arguments.ts';

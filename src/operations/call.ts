@@ -1,6 +1,6 @@
 // Calls an operation where its lab is. Every request and result is plain data that survives JSON; the rest is in the context.
-import type { OperationContext } from '../api/context.ts';
 import type { Result } from '../core/errors/result.ts';
+import type { OperationContext } from '../lab/context.ts';
 import type { ValueOf } from './implement.ts';
 import { type Family, type Joined, specs } from './specs.ts';
 

@@ -1,12 +1,12 @@
 // Does the work that follows a call.
-import { labRegistry } from '../api/compose.ts';
-import type { OperationContext } from '../api/context.ts';
-import { releaseLab } from '../api/selection/selection.ts';
-import { userSshConfig } from '../api/user-ssh-config.ts';
 import { describeFailures, plainCommand } from '../core/errors/catalog.ts';
 import type { Failure } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import { warning } from '../core/warnings/catalog.ts';
+import { labRegistry } from '../lab/compose.ts';
+import type { OperationContext } from '../lab/context.ts';
+import { releaseLab } from '../lab/selection/selection.ts';
+import { userSshConfig } from '../lab/user-ssh-config.ts';
 import { type CallName, specs } from './specs.ts';
 
 /** Updates the SSH configuration and the registry after a change. Failures are events, because the call has finished. */

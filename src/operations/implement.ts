@@ -1,9 +1,9 @@
 // Turns the functions of a family into operations, which complete and check their requests as the specs say.
-import { type OperationContext, readingStateOnce, withPorts } from '../api/context.ts';
-import type { LabPorts } from '../api/environment.ts';
-import { selectNode, selectNodes } from '../api/node-selection.ts';
 import { ok, type Result, usageError } from '../core/errors/result.ts';
 import type { OperationReport } from '../core/report/reports.ts';
+import { type OperationContext, readingStateOnce, withPorts } from '../lab/context.ts';
+import type { LabPorts } from '../lab/environment.ts';
+import { selectNode, selectNodes } from '../lab/node-selection.ts';
 import { type CallName, completeRequest, type InputOf, type LabRequest, type OptionsOf, specs } from './specs.ts';
 
 /** The result of an operation that runs transitions. */

@@ -1,8 +1,8 @@
 // Builds the context of a call on the chosen lab.
-import { compose, composeReadOnly, composeSshConfig } from '../api/compose.ts';
-import type { OperationContext, RemoteCalls } from '../api/context.ts';
-import type { Environment } from '../api/environment.ts';
 import { ok, type Result } from '../core/errors/result.ts';
+import { compose, composeReadOnly, composeSshConfig } from '../lab/compose.ts';
+import type { OperationContext, RemoteCalls } from '../lab/context.ts';
+import type { Environment } from '../lab/environment.ts';
 
 /** A failure to choose the lab is reported only if the operation asks for the lab's ports. */
 export function openContext(choice: Result<unknown>, environment: Environment): OperationContext {

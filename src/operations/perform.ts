@@ -1,6 +1,6 @@
 // Calls an operation and renders its result, in the same way for the CLI and the library.
-import { keepingLab } from '../api/selection/selection.ts';
 import type { ManifestOptions } from '../core/manifest/loaded.ts';
+import { keepingLab } from '../lab/selection/selection.ts';
 import { failedOutcome, type FinalOutcome, success, type SuggestionContext } from '../ui/outcomes.ts';
 import { type OperationName, operations, type RequestOf, type ResultOf } from './call.ts';
 import type { Caller, View, ViewContext, Views } from './render.ts';

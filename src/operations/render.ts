@@ -1,5 +1,5 @@
 // The types of the views, which turn the result of an operation into the text and the JSON of the CLI and the library.
-import type { OperationContext } from '../api/context.ts';
+import type { OperationContext } from '../lab/context.ts';
 import { type FinalOutcome, operationOutcome, success, type SuggestionContext } from '../ui/outcomes.ts';
 import type { OperationName, ResultOf } from './call.ts';
 import type { CommandRequest } from './command-line.ts';

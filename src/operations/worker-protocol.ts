@@ -1,6 +1,6 @@
 // The messages between the library and a worker process, which runs one call at a time.
-import type { OpenedLab } from '../api/environment.ts';
 import type { DisplayEvent } from '../core/events.ts';
+import type { OpenedLab } from '../lab/environment.ts';
 import type { OperationName, RequestOf } from './call.ts';
 
 export interface OperationCall<Name extends OperationName = OperationName> {

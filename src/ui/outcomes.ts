@@ -1,5 +1,4 @@
 // The outcome of a call in the forms that the CLI and the library present, with the commands to suggest next.
-import type { SelectedLab } from '../api/environment.ts';
 import { needsAnotherDisk } from '../core/errors/boot.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
@@ -8,6 +7,7 @@ import { lockoutOf } from '../core/guest/lockout.ts';
 import type { ManifestOptions } from '../core/manifest/loaded.ts';
 import type { OperationReport } from '../core/report/reports.ts';
 import { finishRecreateCommands, finishWithUp } from '../core/report/unfinished-recreate.ts';
+import type { SelectedLab } from '../lab/environment.ts';
 import { commandLine, type CommandRequest, withoutApproval } from '../operations/command-line.ts';
 import type { CallName } from '../operations/specs.ts';
 import {

@@ -1,5 +1,5 @@
 // A worker's channel to its caller keeps the event loop alive, so work that has stalled would hang instead of failing.
-import { rejectOnStall } from '../api/stall.ts';
+import { rejectOnStall } from '../lab/stall.ts';
 
 interface Handle {
   ref(): unknown;

@@ -2,15 +2,15 @@
 import { readFile } from 'node:fs/promises';
 import { isAbsolute, join, normalize } from 'node:path';
 import { type PassThrough, Writable } from 'node:stream';
-import { userHome } from '../api/compose.ts';
-import type { OperationContext, OutputSink } from '../api/context.ts';
-import type { Environment, LabPorts, Streams } from '../api/environment.ts';
 import { isBelow } from '../core/base/paths.ts';
 import type { Checkout } from '../core/checkouts/model.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import type { DownloadProgress } from '../core/image/records.ts';
 import { type Payload, payloadChunkBytes } from '../core/provision/launch.ts';
 import type { FileTree } from '../core/provision/trees.ts';
+import { userHome } from '../lab/compose.ts';
+import type { OperationContext, OutputSink } from '../lab/context.ts';
+import type { Environment, LabPorts, Streams } from '../lab/environment.ts';
 import { openContext } from '../operations/open-context.ts';
 import { type Channel, receivePayload, withTransferDirectory } from '../operations/remote/adapters.ts';
 import type { ClientFunctions, ServerCall } from '../operations/remote/protocol.ts';

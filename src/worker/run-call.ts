@@ -1,9 +1,9 @@
 // Chooses the lab of a library call, runs its operation and builds the reply.
-import type { Environment } from '../api/environment.ts';
-import { chooseLab } from '../api/selection/selection.ts';
 import type { Failure } from '../core/errors/result.ts';
 import type { DisplayEvent, Event } from '../core/events.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
+import type { Environment } from '../lab/environment.ts';
+import { chooseLab } from '../lab/selection/selection.ts';
 import { finishCall } from '../operations/finish-call.ts';
 import { withLabAdvice } from '../operations/labs/advice.ts';
 import { openContext } from '../operations/open-context.ts';

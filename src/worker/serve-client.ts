@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { basename, join } from 'node:path';
 import { PassThrough, type Writable } from 'node:stream';
-import { composeState, labRegistry, signalJobs } from '../api/compose.ts';
 import { mapStrings } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { readyLine } from '../core/remote/scripts.ts';
+import { composeState, labRegistry, signalJobs } from '../lab/compose.ts';
 import { localOperations } from '../operations/call.ts';
 import { describeException } from '../operations/open-context.ts';
 import {

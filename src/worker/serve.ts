@@ -51,7 +51,7 @@ async function answerRequest(request: WorkerRequest, signal: AbortSignal): Promi
 
 /** The first login after `wait: false` takes the lock. */
 async function isReusable(reply: WorkerReply): Promise<boolean> {
-  const { hasRequestedLock } = await import('../api/adapters.ts');
+  const { hasRequestedLock } = await import('../lab/adapters.ts');
   return !hasRequestedLock() && (reply.kind === 'result' || reply.error.reason !== 'internal_error');
 }
 

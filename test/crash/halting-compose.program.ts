@@ -1,14 +1,14 @@
 import { appendFileSync } from 'node:fs';
-import type { LabPorts } from '../../src/api/environment.ts';
-import { compose as composeWhole } from '../../src/api/compose.ts';
-import type { Environment } from '../../src/api/environment.ts';
+import type { LabPorts } from '../../src/lab/environment.ts';
+import { compose as composeWhole } from '../../src/lab/compose.ts';
+import type { Environment } from '../../src/lab/environment.ts';
 import { ok, type Result } from '../../src/core/errors/result.ts';
 import type { Clock, Processes } from '../../src/ports/host.ts';
 import type { StateStore } from '../../src/ports/state.ts';
 import { withCrashPoints } from './crash-ports.ts';
 
 // oxlint-disable-next-line paddock/no-barrels -- replaces that module and overrides one function
-export * from '../../src/api/compose.ts';
+export * from '../../src/lab/compose.ts';
 
 const {
   PADDOCK_HALT_AT: haltAt,
@@ -18,7 +18,7 @@ const {
 } = process.env;
 
 /**
- * Replaces api/compose.ts for takeover tests. The command logs each point and sends itself SIGSTOP at the point that
+ * Replaces lab/compose.ts for takeover tests. The command logs each point and sends itself SIGSTOP at the point that
  * `PADDOCK_HALT_AT` numbers or names. It treats the process `PADDOCK_TAKEN_FOR_GONE` as dead, and divides its waits by
  * `PADDOCK_CLOCK_SPEED`.
  */

@@ -1,15 +1,15 @@
 import { appendFileSync } from 'node:fs';
-import type { LabPorts } from '../../src/api/environment.ts';
-import { compose as composeWhole } from '../../src/api/compose.ts';
-import type { Environment } from '../../src/api/environment.ts';
+import type { LabPorts } from '../../src/lab/environment.ts';
+import { compose as composeWhole } from '../../src/lab/compose.ts';
+import type { Environment } from '../../src/lab/environment.ts';
 import { ok, type Result } from '../../src/core/errors/result.ts';
 import { withCrashPoints } from './crash-ports.ts';
 
 // oxlint-disable-next-line paddock/no-barrels -- replaces that module and overrides one function
-export * from '../../src/api/compose.ts';
+export * from '../../src/lab/compose.ts';
 
 /**
- * Replaces api/compose.ts in the crash build. Wraps the real ports so that the process kills itself at a crash point.
+ * Replaces lab/compose.ts in the crash build. Wraps the real ports so that the process kills itself at a crash point.
  */
 export async function compose(environment: Environment): Promise<Result<LabPorts>> {
   const ports = await composeWhole(environment);

@@ -3,7 +3,7 @@ import { readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
-import { loadManifest } from '../../src/api/manifest.ts';
+import { loadManifest } from '../../src/lab/manifest.ts';
 import { createManifestFiles } from '../../src/host/files/inputs.ts';
 import { requireAcceptedOnClient, withAcceptedAccess } from '../../src/operations/apply/host-access.ts';
 import { releaseTest } from '../setup/tiers.ts';

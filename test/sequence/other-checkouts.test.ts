@@ -1,7 +1,7 @@
 // The labs of several checkouts of one repository.
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
-import { labsOfOtherCheckouts } from '../../src/api/selection/checkouts.ts';
-import { selectLab } from '../../src/api/selection/rule.ts';
+import { labsOfOtherCheckouts } from '../../src/lab/selection/checkouts.ts';
+import { selectLab } from '../../src/lab/selection/rule.ts';
 import { releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects } from './projects.ts';
 import { openRig } from './run-sequence.ts';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { composeState } from '../../src/api/compose.ts';
+import { composeState } from '../../src/lab/compose.ts';
 import { labDirectoryOf } from '../../src/host/state/layout.ts';
 import { withCommits } from '../fakes/model-checkouts.ts';
 import { type ModelHost, modelHost } from '../fakes/model-host.ts';

@@ -1,7 +1,7 @@
-import type { OpenTunnel } from '../../api/context.ts';
 import { exitCodes } from '../../core/errors/classes.ts';
 import type { Result } from '../../core/errors/result.ts';
 import { parseCopyRequest } from '../../core/guest/copy.ts';
+import type { OpenTunnel } from '../../lab/context.ts';
 import { operations } from '../../operations/call.ts';
 import { perform } from '../../operations/perform.ts';
 import { type Output, success } from '../../ui/outcomes.ts';

@@ -1,5 +1,5 @@
-import { version } from '../../api/version.ts';
 import { usageError } from '../../core/errors/result.ts';
+import { version } from '../../lab/version.ts';
 import { shells } from '../../operations/host/spec.ts';
 import { perform } from '../../operations/perform.ts';
 import { success } from '../../ui/outcomes.ts';
@@ -21,7 +21,7 @@ export const commands: HandWritten = {
   },
   async completion({ shell: requested }, invocation) {
     if (requested === 'labs' || requested === 'images') {
-      const { namesToComplete } = await import('../../api/completion.ts');
+      const { namesToComplete } = await import('../../lab/completion.ts');
       const names = await namesToComplete(requested, invocation);
       return success({ json: { names }, text: names.join('\n'), verbatim: true });
     }

@@ -1,6 +1,6 @@
 // `logs`: prints or follows the logs of a lab and its nodes.
-import type { LogAddition } from '../../api/context.ts';
 import { type Failed, ok, usageError } from '../../core/errors/result.ts';
+import type { LogAddition } from '../../lab/context.ts';
 import { operations } from '../../operations/call.ts';
 import type { OptionsOf } from '../../operations/specs.ts';
 import { type FinalOutcome, success } from '../../ui/outcomes.ts';

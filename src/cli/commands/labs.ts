@@ -1,7 +1,7 @@
-import { attachCommandFor, noServer } from '../../api/selection/selection.ts';
 import { displaySize } from '../../core/base/text.ts';
 import { plainCommand } from '../../core/errors/catalog.ts';
 import { remoteLabsDirectory } from '../../core/remote/record.ts';
+import { attachCommandFor, noServer } from '../../lab/selection/selection.ts';
 import { attachLab, forgetLab } from '../../operations/labs/attach.ts';
 import { type LabSummary, listLabs } from '../../operations/labs/list.ts';
 import { attachServer } from '../../operations/remote/registry.ts';

@@ -1,5 +1,5 @@
-import { openCaptureFile } from '../../api/adapters.ts';
 import { ok, usageError } from '../../core/errors/result.ts';
+import { openCaptureFile } from '../../lab/adapters.ts';
 import { operations, type ResultOf } from '../../operations/call.ts';
 import { perform } from '../../operations/perform.ts';
 import type { OptionsOf } from '../../operations/specs.ts';

@@ -1,5 +1,5 @@
-import { noServer } from '../../api/selection/selection.ts';
 import { type Failed, usageError } from '../../core/errors/result.ts';
+import { noServer } from '../../lab/selection/selection.ts';
 import { perform } from '../../operations/perform.ts';
 import type { CallName } from '../../operations/specs.ts';
 import type { HandWritten, Invocation } from '../command.ts';

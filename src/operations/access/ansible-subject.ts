@@ -1,9 +1,4 @@
 // Chooses the manifest and the nodes for the user's own Ansible command.
-import { readAnsiblePolicy } from '../../api/ansible/policy.ts';
-import { requireLocalTasks } from '../../api/ansible/rehearsal.ts';
-import type { OperationContext } from '../../api/context.ts';
-import type { ReadOnlyPorts } from '../../api/environment.ts';
-import { loadManifest, locateManifest } from '../../api/manifest.ts';
 import { commandFacts } from '../../core/ansible/facts.ts';
 import { onlyLists } from '../../core/ansible/playbook-arguments.ts';
 import { type AddressedNode, requireLocalTaskChoice } from '../../core/ansible/rehearsal.ts';
@@ -13,6 +8,11 @@ import type { LoadedManifest, ManifestOptions } from '../../core/manifest/loaded
 import type { AnsiblePolicy } from '../../core/provision/model.ts';
 import { accessOf } from '../../core/spec/nics.ts';
 import { labDirectories } from '../../core/state/paths.ts';
+import { readAnsiblePolicy } from '../../lab/ansible/policy.ts';
+import { requireLocalTasks } from '../../lab/ansible/rehearsal.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { ReadOnlyPorts } from '../../lab/environment.ts';
+import { loadManifest, locateManifest } from '../../lab/manifest.ts';
 import type { FoundTargets, TargetQuery } from './ansible-targets.ts';
 
 /** The lab may be on a server. */

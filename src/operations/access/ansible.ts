@@ -1,11 +1,5 @@
 // The operation that runs the user's own Ansible command against the lab.
 import { resolve } from 'node:path';
-import { findAgent } from '../../api/agent.ts';
-import { readMarker } from '../../api/ansible/rehearsal.ts';
-import { userHome } from '../../api/compose.ts';
-import { type OperationContext, withPorts } from '../../api/context.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import { findManifestPath } from '../../api/manifest.ts';
 import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import type { HandlerOnHost, HandlerOutcomes, HandlerRun } from '../../core/ansible/lost-handlers.ts';
 import { inventoriesInArguments } from '../../core/ansible/playbook-arguments.ts';
@@ -18,6 +12,12 @@ import { type Refusal, refusedSince } from '../../core/network/refusals.ts';
 import { forwardsAgent } from '../../core/spec/sessions.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { announceLostHandlers, trackHandlers } from '../../engine/provision/lost-handlers.ts';
+import { findAgent } from '../../lab/agent.ts';
+import { readMarker } from '../../lab/ansible/rehearsal.ts';
+import { userHome } from '../../lab/compose.ts';
+import { type OperationContext, withPorts } from '../../lab/context.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import { findManifestPath } from '../../lab/manifest.ts';
 import type { AnsibleCommand } from '../../ports/provision.ts';
 import { findRefused, type NetworkLog } from '../inspect/logs.ts';
 import { findSubject, type LabQueries } from './ansible-subject.ts';

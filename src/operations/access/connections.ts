@@ -1,8 +1,4 @@
 // Operations that let other tools reach the nodes: the SSH configuration, the Ansible inventory and host names.
-import type { OperationContext } from '../../api/context.ts';
-import type { SshConfigPorts } from '../../api/guest-access.ts';
-import { lastManifestPath, loadManifest, readExtraHosts } from '../../api/manifest.ts';
-import { userSshConfig } from '../../api/user-ssh-config.ts';
 import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath, type LabHost, type SshConfigHost } from '../../core/guest/ssh.ts';
@@ -10,6 +6,10 @@ import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { readStateOrLastValid } from '../../engine/inspect/orphans.ts';
 import { failWithoutLab } from '../../engine/runtime/mutation.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { SshConfigPorts } from '../../lab/guest-access.ts';
+import { lastManifestPath, loadManifest, readExtraHosts } from '../../lab/manifest.ts';
+import { userSshConfig } from '../../lab/user-ssh-config.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { InputOf, OptionsOf } from '../specs.ts';
 import { labHosts, type LabSshConfig, renderLabSshConfig, sshConfigHosts, type SshConfigUse } from './guests.ts';

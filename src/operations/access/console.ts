@@ -1,9 +1,9 @@
 // Connects the caller's streams to the serial console or the root shell of a node.
-import { type OperationContext, readingStateOnce, withPorts } from '../../api/context.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import { selectNode } from '../../api/node-selection.ts';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { vmRefusals } from '../../core/plan/vm-conditions.ts';
+import { type OperationContext, readingStateOnce, withPorts } from '../../lab/context.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import { selectNode } from '../../lab/node-selection.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { ShellMode } from '../../ports/root-shell.ts';
 import { findVm } from './guests.ts';

@@ -1,15 +1,15 @@
 // Finds the hosts for the dynamic inventory. Problems are reported in the result, not as a failure: if this inventory
 // failed, Ansible would use the static inventory alone and connect to its addresses on the real network.
 import { dirname, resolve } from 'node:path';
-import { composeReadOnly, composeState } from '../../api/compose.ts';
-import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from '../../api/environment.ts';
-import { lastManifestPath, loadManifest } from '../../api/manifest.ts';
-import { chooseLab } from '../../api/selection/selection.ts';
-import { rejectOnStall } from '../../api/stall.ts';
 import type { DynamicInventory } from '../../core/ansible/connections.ts';
 import { failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath } from '../../core/guest/ssh.ts';
 import type { LabState } from '../../core/state/model.ts';
+import { composeReadOnly, composeState } from '../../lab/compose.ts';
+import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from '../../lab/environment.ts';
+import { lastManifestPath, loadManifest } from '../../lab/manifest.ts';
+import { chooseLab } from '../../lab/selection/selection.ts';
+import { rejectOnStall } from '../../lab/stall.ts';
 import { operations } from '../call.ts';
 import { withLabAdvice } from '../labs/advice.ts';
 import { describeException, openContext } from '../open-context.ts';

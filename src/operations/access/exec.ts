@@ -1,7 +1,5 @@
 // Runs the user's commands and scripts on one or several nodes. Nothing here takes the lock.
 import pLimit from 'p-limit';
-import type { OperationContext } from '../../api/context.ts';
-import type { NodeOutput } from '../../api/guest-access.ts';
 import type { NodeName } from '../../core/base/primitives.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { isClockOff } from '../../core/guest/results.ts';
@@ -12,6 +10,8 @@ import { catchUpClock } from '../../engine/inspect/clocks.ts';
 import { checkAfterRun } from '../../engine/inspect/failed-units.ts';
 import { waitForCloudInit } from '../../engine/provision/cloud-init.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { NodeOutput } from '../../lab/guest-access.ts';
 import type { CaptureRequest, ConnectionFailure, GuestOutput, GuestTarget } from '../../ports/guest.ts';
 import { findGuests, findNodes } from './guests.ts';
 

@@ -1,10 +1,10 @@
 // Connects the host's Git to a private checkout. Git checks what it receives, as from any other remote.
 import { posix } from 'node:path';
-import type { OperationContext } from '../../api/context.ts';
 import { renameTags } from '../../core/checkouts/advertisement.ts';
 import { type Result, usageError } from '../../core/errors/result.ts';
 import { compactScript } from '../../core/guest/scripts.ts';
 import { storedPath, storeScript } from '../../core/guest/stored-file.ts';
+import type { OperationContext } from '../../lab/context.ts';
 import type { GuestOutput } from '../../ports/guest.ts';
 import { withGuest } from './sessions.ts';
 

@@ -1,6 +1,5 @@
 // Access to existing guests: finds nodes, runs built-in scripts in them and maintains the SSH configuration.
 // Only the first login after `--no-wait`, or after the end of the lab's service, takes the lock.
-import type { GuestAccess, NodeQuery, SshConfigPorts } from '../../api/guest-access.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { all, fail, type Failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import {
@@ -25,6 +24,7 @@ import { failWithoutLab } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import { requireService } from '../../engine/runtime/service-repair.ts';
 import { warnAboutService } from '../../engine/shares/watchers.ts';
+import type { GuestAccess, NodeQuery, SshConfigPorts } from '../../lab/guest-access.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import type { Layout } from '../../ports/state.ts';

@@ -1,12 +1,5 @@
 // Runs sessions and copies files in a guest, on the user's machine.
 import { basename, join, resolve } from 'node:path';
-import { type OperationContext, readingStateOnce, withPorts } from '../../api/context.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import type { GuestAccess, NodeQuery } from '../../api/guest-access.ts';
-import { withNewPorts } from '../../api/new-ports.ts';
-import { selectOptionalNode } from '../../api/node-selection.ts';
-import { withLogin } from '../../api/session-defaults.ts';
-import { forUserSession, withAgent, withAgentOption } from '../../api/user-session.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { CopyRequest } from '../../core/guest/copy.ts';
 import { type ExecOptions, withExecOptions } from '../../core/guest/exec-options.ts';
@@ -16,6 +9,13 @@ import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { requireProtected } from '../../core/shares/upkeep.ts';
 import { warning } from '../../core/warnings/catalog.ts';
+import { type OperationContext, readingStateOnce, withPorts } from '../../lab/context.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import type { GuestAccess, NodeQuery } from '../../lab/guest-access.ts';
+import { withNewPorts } from '../../lab/new-ports.ts';
+import { selectOptionalNode } from '../../lab/node-selection.ts';
+import { withLogin } from '../../lab/session-defaults.ts';
+import { forUserSession, withAgent, withAgentOption } from '../../lab/user-session.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import type { InputOf, LabRequest } from '../specs.ts';
 import { captureCommand, type CapturedOutput, execOnNodes, outputOptions } from './exec.ts';

@@ -1,10 +1,10 @@
-import { readMarker } from '../../api/ansible/rehearsal.ts';
-import { type OperationContext, withPorts } from '../../api/context.ts';
-import type { NodeQuery } from '../../api/guest-access.ts';
-import { selectOptionalNode } from '../../api/node-selection.ts';
 import type { HandlerRun } from '../../core/ansible/lost-handlers.ts';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { ok, type Result, usageError } from '../../core/errors/result.ts';
+import { readMarker } from '../../lab/ansible/rehearsal.ts';
+import { type OperationContext, withPorts } from '../../lab/context.ts';
+import type { NodeQuery } from '../../lab/guest-access.ts';
+import { selectOptionalNode } from '../../lab/node-selection.ts';
 import { inLab, plain } from '../implement.ts';
 import type { InputOf } from '../specs.ts';
 import type { PlayedNodes, TargetQuery } from './ansible-targets.ts';

@@ -1,10 +1,5 @@
 // Asks before a manifest that a guest may have edited gives a lab more of the host than the user has accepted in any lab
 // of its repository.
-import { acceptedAccess, accessRecords, directories } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import type { AppliedSpecs } from '../../api/manifest.ts';
-import { labsOfOtherCheckouts } from '../../api/selection/selection.ts';
 import { isAtOrBelow } from '../../core/base/paths.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
@@ -16,6 +11,11 @@ import {
   writableDirectories,
 } from '../../core/provision/host-access.ts';
 import { requireConfirmation } from '../../engine/runtime/confirmation.ts';
+import { acceptedAccess, accessRecords, directories } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import type { AppliedSpecs } from '../../lab/manifest.ts';
+import { labsOfOtherCheckouts } from '../../lab/selection/selection.ts';
 import { commandLine, type CommandRequest } from '../command-line.ts';
 import type { CallName } from '../specs.ts';
 import { acceptedByLab, readLabAccess, resolveAccess, type Wanted } from './lab-access.ts';

@@ -1,7 +1,4 @@
 // The access to the host that a manifest asks for, and the access that one lab already has.
-import { acceptedAccess, directories } from '../../api/compose.ts';
-import type { Env, ReadOnlyPorts } from '../../api/environment.ts';
-import { lastManifest, loadManifest } from '../../api/manifest.ts';
 import { parseJson } from '../../core/base/schema.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
@@ -12,6 +9,9 @@ import {
   listHostAccess,
 } from '../../core/provision/host-access.ts';
 import { existingInstances } from '../../core/state/queries.ts';
+import { acceptedAccess, directories } from '../../lab/compose.ts';
+import type { Env, ReadOnlyPorts } from '../../lab/environment.ts';
+import { lastManifest, loadManifest } from '../../lab/manifest.ts';
 
 /** `named` is the path before its links are resolved. */
 export type Wanted = HostAccess & { readonly named?: string };

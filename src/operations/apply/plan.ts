@@ -1,9 +1,4 @@
 // Computes the plan for a lab without changing it.
-import type { LabPorts, ReadOnlyPorts } from '../../api/environment.ts';
-import { requireUntrackedGuestDirs, withMmapShares } from '../../api/guest-dirs.ts';
-import { withImageUrls } from '../../api/hosted-images.ts';
-import { type AppliedSpecs, loadManifestOrApplied, type ProtectionRequest } from '../../api/manifest.ts';
-import { loadProvisioning, readSteps } from '../../api/provisioning.ts';
 import { predictsRebuild, usesCache } from '../../core/copy/cache-setting.ts';
 import { withMovedForwards } from '../../core/copy/other-manifest.ts';
 import { plainCommand } from '../../core/errors/catalog.ts';
@@ -40,6 +35,11 @@ import type { PlanCheckPorts } from '../../engine/preflight/findings.ts';
 import { findMissingImages } from '../../engine/preflight/images.ts';
 import { withUnverifiedLabImages } from '../../engine/preflight/lab-images.ts';
 import { selectShareTransport } from '../../engine/shares/inspect.ts';
+import type { LabPorts, ReadOnlyPorts } from '../../lab/environment.ts';
+import { requireUntrackedGuestDirs, withMmapShares } from '../../lab/guest-dirs.ts';
+import { withImageUrls } from '../../lab/hosted-images.ts';
+import { type AppliedSpecs, loadManifestOrApplied, type ProtectionRequest } from '../../lab/manifest.ts';
+import { loadProvisioning, readSteps } from '../../lab/provisioning.ts';
 import { computePlan, withStartAdvice } from './compute-plan.ts';
 
 interface PlanOptions extends ManifestLocation, ProtectionRequest {

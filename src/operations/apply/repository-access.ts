@@ -1,14 +1,14 @@
 // Finds and records the access to the host that the user has accepted in the labs of a repository.
 import { basename, dirname, join, relative } from 'node:path';
-import { type AccessRecord, accessRecords, directories, labRegistry } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import { type Env, labAt } from '../../api/environment.ts';
-import { lastManifest } from '../../api/manifest.ts';
-import { commonGitDirectory, findCheckout, isInPlace, readLabs } from '../../api/selection/selection.ts';
 import { isAtOrBelow } from '../../core/base/paths.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import { accessInCheckout, type HostAccess, writableDirectories } from '../../core/provision/host-access.ts';
+import { type AccessRecord, accessRecords, directories, labRegistry } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import { type Env, labAt } from '../../lab/environment.ts';
+import { lastManifest } from '../../lab/manifest.ts';
+import { commonGitDirectory, findCheckout, isInPlace, readLabs } from '../../lab/selection/selection.ts';
 import { acceptedByLab, readLabAccess } from './lab-access.ts';
 
 type Place = Pick<AccessRecord, 'checkout' | 'repository'>;

@@ -1,7 +1,3 @@
-import { type OperationContext, withPorts } from '../../api/context.ts';
-import type { ReadOnlyPorts } from '../../api/environment.ts';
-import { withImageUrls } from '../../api/hosted-images.ts';
-import { loadManifest } from '../../api/manifest.ts';
 import { describeFailures, plainCommand } from '../../core/errors/catalog.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { Notice } from '../../core/manifest/diagnostics.ts';
@@ -10,6 +6,10 @@ import type { PlanSource } from '../../core/plan/model.ts';
 import type { MissingImage } from '../../core/report/schemas.ts';
 import { requireCopyable } from '../../engine/checkouts/copyable.ts';
 import type { PlanCheckPorts } from '../../engine/preflight/findings.ts';
+import { type OperationContext, withPorts } from '../../lab/context.ts';
+import type { ReadOnlyPorts } from '../../lab/environment.ts';
+import { withImageUrls } from '../../lab/hosted-images.ts';
+import { loadManifest } from '../../lab/manifest.ts';
 import { inLab, plain } from '../implement.ts';
 import type { OptionsOf } from '../specs.ts';
 import type { CheckedPlan } from './plan.ts';
@@ -56,7 +56,7 @@ async function validate({ file }: OptionsOf<'validate'>, context: OperationConte
   const shareServer = server === undefined ? undefined : { name: server, home: null };
   const manifest = await loadManifest(ports.value, { file, cwd: context.cwd }, shareServer);
   if (!manifest.ok) return manifest;
-  const { loadProvisioning } = await import('../../api/provisioning.ts');
+  const { loadProvisioning } = await import('../../lab/provisioning.ts');
   const steps = await loadProvisioning(ports.value, manifest.value, context.env);
   if (!steps.ok) return steps;
   const { envelope, runtime, nodes, skipped } = manifest.value.desired;

@@ -1,5 +1,4 @@
 // Collects what the key of a template covers, for `up --cache` and `plan --cache`.
-import type { StepFiles } from '../../api/provisioning.ts';
 import type { NodeName } from '../../core/base/primitives.ts';
 import { templateKey, type WantedKey } from '../../core/copy/template-key.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
@@ -10,6 +9,7 @@ import type { PreflightResult } from '../../engine/preflight/findings.ts';
 import { checkSteps } from '../../engine/provision/preflight.ts';
 import type { EnginePorts, PlannedRequest } from '../../engine/runtime/ports.ts';
 import { identifyShares } from '../../engine/shares/saved-memory.ts';
+import type { StepFiles } from '../../lab/provisioning.ts';
 import { allowedProvisionSteps, type StepChoice } from '../apply/provision.ts';
 
 export interface CachedUpRequest extends PlannedRequest {

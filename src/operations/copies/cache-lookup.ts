@@ -1,5 +1,4 @@
 // Decides which template the new nodes of a command or a plan start from, and links its files into the lab.
-import type { StepFiles } from '../../api/provisioning.ts';
 import type { NodeName } from '../../core/base/primitives.ts';
 import {
   type CacheScope,
@@ -24,6 +23,7 @@ import type { LabState } from '../../core/state/model.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import { findShareObstacle } from '../../engine/shares/saved-memory.ts';
 import { frozenPath } from '../../engine/steps/base-images.ts';
+import type { StepFiles } from '../../lab/provisioning.ts';
 import type { StepChoice } from '../apply/provision.ts';
 import { type CachedUpRequest, computeKey, type KeyedLab } from './cache-key.ts';
 

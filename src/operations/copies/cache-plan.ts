@@ -1,5 +1,4 @@
 // `plan --cache`: predicts which template `up` or `recreate` would use. It neither writes nor runs QEMU.
-import type { StepFiles } from '../../api/provisioning.ts';
 import type { NodeName } from '../../core/base/primitives.ts';
 import { stepsAfterBoot } from '../../core/copy/cache-scope.ts';
 import { findCacheObstacle, type Miss, type Template } from '../../core/copy/templates.ts';
@@ -13,6 +12,7 @@ import type { CachePlan, RebuildPlan } from '../../core/report/schemas.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { findLabImage } from '../../engine/preflight/lab-images.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
+import type { StepFiles } from '../../lab/provisioning.ts';
 import { type KeyedLab, probedInputs, withProbedInputs } from './cache-key.ts';
 import { type CacheDecision, type Candidates, decideCache, findCandidates } from './cache-lookup.ts';
 

@@ -1,9 +1,9 @@
 // Opens and registers the lab that a clone or an import fills.
-import { labRegistry } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import type { LabPorts, SelectedLab } from '../../api/environment.ts';
-import { readLabs } from '../../api/selection/selection.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { labRegistry } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { LabPorts, SelectedLab } from '../../lab/environment.ts';
+import { readLabs } from '../../lab/selection/selection.ts';
 import { removeIfEmpty, requireCopyTarget } from './copy.ts';
 
 export interface NewLab {

@@ -1,13 +1,13 @@
 // `up --from`: finds and opens the lab whose disks a new lab starts from.
 import { resolve } from 'node:path';
-import { directories, labRegistry } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import { labAt, type LabPorts, type ReadOnlyPorts, type SelectedLab } from '../../api/environment.ts';
-import { loadManifest } from '../../api/manifest.ts';
-import { type KnownLab, labsOfOtherCheckouts, readLabs } from '../../api/selection/selection.ts';
 import { fail, ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { PlannedRequest } from '../../engine/runtime/ports.ts';
+import { directories, labRegistry } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import { labAt, type LabPorts, type ReadOnlyPorts, type SelectedLab } from '../../lab/environment.ts';
+import { loadManifest } from '../../lab/manifest.ts';
+import { type KnownLab, labsOfOtherCheckouts, readLabs } from '../../lab/selection/selection.ts';
 import { converge } from '../apply/converge.ts';
 import { withOwnEvents } from './targets.ts';
 import { checkSource, copyForManifest } from './up-from.ts';
@@ -26,7 +26,7 @@ export async function convergeFrom(
   if (!opened.ok) return opened;
   const { name, home } = lab.value;
   const source = withOwnEvents(opened.value, name === null ? { home } : { name }, context);
-  const { copyPasswords } = await import('../../api/adapters.ts');
+  const { copyPasswords } = await import('../../lab/adapters.ts');
   const copyFiles = (): Promise<Result<void>> => copyPasswords(home, ports.layout.home);
   const copied = await copyForManifest(source, ports, { ...request, copyFiles });
   if (!copied.ok) return copied;

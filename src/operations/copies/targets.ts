@@ -1,13 +1,13 @@
 // Opens the lab that a clone or an import fills, and gives it what is outside the disks: passwords and accepted access.
 import { dirname, join } from 'node:path';
-import { copyPasswords } from '../../api/adapters.ts';
-import { findRehearsal, markRehearsal, rehearsalPath } from '../../api/ansible/rehearsal.ts';
-import { acceptedAccess, directories } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import { labAt, type LabPorts } from '../../api/environment.ts';
-import { loadManifest } from '../../api/manifest.ts';
-import { findProject, readLabs } from '../../api/selection/selection.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
+import { copyPasswords } from '../../lab/adapters.ts';
+import { findRehearsal, markRehearsal, rehearsalPath } from '../../lab/ansible/rehearsal.ts';
+import { acceptedAccess, directories } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import { labAt, type LabPorts } from '../../lab/environment.ts';
+import { loadManifest } from '../../lab/manifest.ts';
+import { findProject, readLabs } from '../../lab/selection/selection.ts';
 import type { ChangeResult } from '../implement.ts';
 import type { LabRequest } from '../specs.ts';
 import { cloneLab } from './clone.ts';

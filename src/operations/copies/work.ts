@@ -1,7 +1,7 @@
-import { findRehearsal } from '../../api/ansible/rehearsal.ts';
-import { lastManifestPath, loadManifest } from '../../api/manifest.ts';
 import { ok } from '../../core/errors/result.ts';
 import { runsOnControl } from '../../core/provision/trees.ts';
+import { findRehearsal } from '../../lab/ansible/rehearsal.ts';
+import { lastManifestPath, loadManifest } from '../../lab/manifest.ts';
 import { inLab } from '../implement.ts';
 import { removeIfEmpty } from './copy.ts';
 import { exportLab } from './export.ts';

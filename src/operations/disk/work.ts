@@ -1,7 +1,7 @@
-import type { OperationContext } from '../../api/context.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import { protectedByManifest } from '../../api/pending-protection.ts';
 import type { ManifestProtection } from '../../core/plan/authorize-state.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import { protectedByManifest } from '../../lab/pending-protection.ts';
 import { changingLab, inLab } from '../implement.ts';
 import {
   deleteDiskSnapshot,

@@ -1,5 +1,5 @@
-import { withScope } from '../../api/node-selection.ts';
 import type { DiskFault } from '../../core/state/vm-faults.ts';
+import { withScope } from '../../lab/node-selection.ts';
 import { inLab, plain } from '../implement.ts';
 import type { OptionsOf } from '../specs.ts';
 import { healAllFaults, injectFault } from './faults.ts';

@@ -1,14 +1,14 @@
 // Operations that check and prepare the host.
-import type { OperationContext } from '../../api/context.ts';
-import { bootCheckImage } from '../../api/default-image.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import { isAbsentManifest, loadManifest } from '../../api/manifest.ts';
-import { vagrantfileNameIn } from '../../api/selection/selection.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest, ManifestLocation } from '../../core/manifest/loaded.ts';
 import type { BootReport } from '../../core/report/boot-check.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import { bootCheckImage } from '../../lab/default-image.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import { isAbsentManifest, loadManifest } from '../../lab/manifest.ts';
+import { vagrantfileNameIn } from '../../lab/selection/selection.ts';
 import { inLab } from '../implement.ts';
 import type { LabRequest } from '../specs.ts';
 import { removeAbandonedTrialLabs } from './boot-check/trial-lab.ts';

@@ -1,11 +1,11 @@
 // Fills the image cache, which all labs of a host share.
-import { type OperationContext, withPorts } from '../../api/context.ts';
-import { withImageUrls } from '../../api/hosted-images.ts';
-import { loadManifest } from '../../api/manifest.ts';
 import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { findCatalogImage } from '../../core/image/catalog.ts';
 import type { ImageAvailability, StoredImage } from '../../core/image/records.ts';
 import { expandChecksum, isChecksum } from '../../core/image/selector.ts';
+import { type OperationContext, withPorts } from '../../lab/context.ts';
+import { withImageUrls } from '../../lab/hosted-images.ts';
+import { loadManifest } from '../../lab/manifest.ts';
 import type { FetchRequest, ImageStore, ImageUpdate, ImportRequest } from '../../ports/images.ts';
 import type { OptionsOf } from '../specs.ts';
 

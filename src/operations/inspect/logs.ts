@@ -1,7 +1,4 @@
 // Reads and follows the logs of a lab: its events, the files of a node, and the destinations that the gateway has refused.
-import type { OperationContext } from '../../api/context.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import { groupMembers } from '../../api/node-selection.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { type Refusal, refusalLine } from '../../core/network/refusals.ts';
 import { isFiltered } from '../../core/spec/nics.ts';
@@ -10,6 +7,9 @@ import { labPaths } from '../../core/state/paths.ts';
 import { followEvents, matchesEventQuery } from '../../engine/inspect/history.ts';
 import { readStateOrLastValid, requireRegistered } from '../../engine/inspect/orphans.ts';
 import { readRefusals } from '../../engine/inspect/refusals.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import { groupMembers } from '../../lab/node-selection.ts';
 import { findNode, findNodes } from '../access/guests.ts';
 import type { LabRequest } from '../specs.ts';
 

@@ -1,12 +1,12 @@
-import { labRegistry } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import { findManifestPath } from '../../api/manifest.ts';
-import { groupMembers, listGroups, listNodeNames } from '../../api/node-selection.ts';
 import { isUnfetched } from '../../core/checkouts/work.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LabStatus } from '../../core/report/reports.ts';
 import { findWork } from '../../engine/checkouts/work.ts';
+import { labRegistry } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import { findManifestPath } from '../../lab/manifest.ts';
+import { groupMembers, listGroups, listNodeNames } from '../../lab/node-selection.ts';
 import { inLab, plain } from '../implement.ts';
 import { observedNodeState, observeLab, status } from './status.ts';
 

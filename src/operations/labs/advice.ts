@@ -1,8 +1,8 @@
 // Corrects the advice of a command that finds no manifest or no lab.
-import { labRegistry } from '../../api/compose.ts';
-import type { OperationContext as Context } from '../../api/context.ts';
-import { firstManifest } from '../../api/selection/selection.ts';
 import type { Failure } from '../../core/errors/result.ts';
+import { labRegistry } from '../../lab/compose.ts';
+import type { OperationContext as Context } from '../../lab/context.ts';
+import { firstManifest } from '../../lab/selection/selection.ts';
 import { operations } from '../call.ts';
 import { type CallName, specs } from '../specs.ts';
 

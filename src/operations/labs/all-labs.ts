@@ -1,9 +1,6 @@
 // Operations that stop or purge several labs of this machine. A failure of one lab does not affect the others.
 import { existsSync } from 'node:fs';
-import { labRegistry } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import { labAt, type LabPorts, type SelectedLab } from '../../api/environment.ts';
-import { isInPlace, isRemote, type KnownLab, readLabs } from '../../api/selection/selection.ts';
+import pLimit from 'p-limit';
 import { displaySize } from '../../core/base/text.ts';
 import { describeFailures, plainCommand } from '../../core/errors/catalog.ts';
 import type { CommandFormatter } from '../../core/errors/classes.ts';
@@ -12,13 +9,16 @@ import type { Event } from '../../core/events.ts';
 import { noLabName } from '../../core/state/paths.ts';
 import { describeWarning } from '../../core/warnings/catalog.ts';
 import { requireConfirmation } from '../../engine/runtime/confirmation.ts';
+import { labRegistry } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import { labAt, type LabPorts, type SelectedLab } from '../../lab/environment.ts';
+import { isInPlace, isRemote, type KnownLab, readLabs } from '../../lab/selection/selection.ts';
 import type { Doubt } from '../../ports/labs.ts';
 import { commandLine } from '../command-line.ts';
 import { finishCall } from '../finish-call.ts';
 import type { ChangeResult } from '../implement.ts';
 import { work as nodes } from '../nodes/work.ts';
 import type { OptionsOf } from '../specs.ts';
-import pLimit from 'p-limit';
 
 /** Field names are public JSON keys. */
 export interface LabOutcome extends Pick<SelectedLab, 'name' | 'home' | 'project'> {

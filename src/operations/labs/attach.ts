@@ -1,10 +1,10 @@
 // The commands `attach` and `forget`, which edit the record of a lab's project.
 import { existsSync, statSync } from 'node:fs';
-import { directories, labRegistry } from '../../api/compose.ts';
-import type { Environment } from '../../api/environment.ts';
-import { readLabs, releaseLab } from '../../api/selection/selection.ts';
 import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { RemoteRecord } from '../../core/remote/record.ts';
+import { directories, labRegistry } from '../../lab/compose.ts';
+import type { Environment } from '../../lab/environment.ts';
+import { readLabs, releaseLab } from '../../lab/selection/selection.ts';
 import { forgetServer } from '../remote/registry.ts';
 
 type Location = Pick<Environment, 'env' | 'cwd'>;

@@ -1,10 +1,10 @@
 // Finds a Vagrantfile or an inventory, so that a command without a manifest can suggest its conversion.
 import { join, resolve } from 'node:path';
-import { inspectPath, listNames } from '../../api/adapters.ts';
-import { userHome } from '../../api/compose.ts';
-import type { Env } from '../../api/environment.ts';
-import { vagrantfileNameIn } from '../../api/selection/selection.ts';
 import { readAnsibleConfig } from '../../convert/inventory/config.ts';
+import { inspectPath, listNames } from '../../lab/adapters.ts';
+import { userHome } from '../../lab/compose.ts';
+import type { Env } from '../../lab/environment.ts';
+import { vagrantfileNameIn } from '../../lab/selection/selection.ts';
 
 /** The argument of `init --from` for a project, relative to its directory. */
 export function conversionSourceIn(root: string, env: Env): string | undefined {

@@ -1,11 +1,11 @@
 // Summarizes every lab of the user. Takes no lock.
 import pLimit from 'p-limit';
-import { labRegistry } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import type { Environment, SelectedLab } from '../../api/environment.ts';
-import { isInPlace, locateLab, readLabs } from '../../api/selection/selection.ts';
 import { describeFailures } from '../../core/errors/catalog.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
+import { labRegistry } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { Environment, SelectedLab } from '../../lab/environment.ts';
+import { isInPlace, locateLab, readLabs } from '../../lab/selection/selection.ts';
 import { operations } from '../call.ts';
 import type { Summary } from '../inspect/work.ts';
 import { openContext } from '../open-context.ts';

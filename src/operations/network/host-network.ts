@@ -1,9 +1,4 @@
 // Plans changes to the host's devices and hosts file for a lab, and reports the network's status. Planning changes nothing.
-import { readHostsFile, rewriteScript } from '../../api/adapters.ts';
-import { readRehearsal } from '../../api/ansible/rehearsal.ts';
-import { directories } from '../../api/compose.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import { loadManifestOrApplied, readExtraHosts, readServerNames } from '../../api/manifest.ts';
 import { shellQuote } from '../../core/base/text.ts';
 import { fail, type Failed, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { qualifiedName } from '../../core/guest/ssh.ts';
@@ -27,6 +22,11 @@ import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import { checkTransport, inspectNetwork } from '../../engine/inspect/network.ts';
 import { requireConfirmation } from '../../engine/runtime/confirmation.ts';
 import { failWithoutLab, verifyState } from '../../engine/runtime/mutation.ts';
+import { readHostsFile, rewriteScript } from '../../lab/adapters.ts';
+import { readRehearsal } from '../../lab/ansible/rehearsal.ts';
+import { directories } from '../../lab/compose.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import { loadManifestOrApplied, readExtraHosts, readServerNames } from '../../lab/manifest.ts';
 import type { Confirmation } from '../../ports/host.ts';
 import { labHosts } from '../access/guests.ts';
 import { status } from '../inspect/status.ts';

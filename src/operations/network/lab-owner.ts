@@ -1,11 +1,11 @@
 // Opens a lab as its owner, for the commands that root may run on behalf of another user.
 import { stat } from 'node:fs/promises';
 import { userInfo } from 'node:os';
-import { dropPrivileges, type RootShell, rootShell } from '../../api/adapters.ts';
-import { compose } from '../../api/compose.ts';
-import type { Environment, LabPorts, SelectedLab } from '../../api/environment.ts';
-import { type LabQuery, selectLab } from '../../api/selection/selection.ts';
 import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
+import { dropPrivileges, type RootShell, rootShell } from '../../lab/adapters.ts';
+import { compose } from '../../lab/compose.ts';
+import type { Environment, LabPorts, SelectedLab } from '../../lab/environment.ts';
+import { type LabQuery, selectLab } from '../../lab/selection/selection.ts';
 
 interface OwnerQuery extends Pick<LabQuery, 'lab' | 'file'> {
   /** A user name or uid. Null selects the owner of an explicit lab directory, or else the user who ran sudo. */

@@ -1,5 +1,5 @@
-import { withPorts } from '../../api/context.ts';
-import { groupMembers, selectNodes, selectOptionalNode } from '../../api/node-selection.ts';
+import { withPorts } from '../../lab/context.ts';
+import { groupMembers, selectNodes, selectOptionalNode } from '../../lab/node-selection.ts';
 import { inLab, plain } from '../implement.ts';
 import { capture } from './capture.ts';
 import { changeFaults } from './faults.ts';

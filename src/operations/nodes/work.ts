@@ -1,9 +1,9 @@
-import type { OperationContext } from '../../api/context.ts';
-import type { LabPorts } from '../../api/environment.ts';
-import { requireProjectShares } from '../../api/moved-shares.ts';
-import { protectedByManifest, readPendingProtection } from '../../api/pending-protection.ts';
 import { fail, failure, type Result } from '../../core/errors/result.ts';
 import type { StateRequest } from '../../engine/runtime/ports.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { LabPorts } from '../../lab/environment.ts';
+import { requireProjectShares } from '../../lab/moved-shares.ts';
+import { protectedByManifest, readPendingProtection } from '../../lab/pending-protection.ts';
 import { commandLine, withoutApproval } from '../command-line.ts';
 import { changingLab, inLab } from '../implement.ts';
 import type { LabRequest } from '../specs.ts';

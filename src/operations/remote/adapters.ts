@@ -1,7 +1,5 @@
 // Wires the host's adapters to both ends of a remote lab.
 import { dirname, join, resolve } from 'node:path';
-import { type Environment, type LabPorts, packageRoot } from '../../api/environment.ts';
-import type { GuestAccess } from '../../api/guest-access.ts';
 import { ensureSocketDirectory } from '../../backends/qemu/files.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { remoteLabsDirectory } from '../../core/remote/record.ts';
@@ -21,6 +19,8 @@ import { createPrograms } from '../../host/system/exec.ts';
 import { system } from '../../host/system/platform.ts';
 import { createTerminalApprover } from '../../host/system/prompt.ts';
 import { createHostResources } from '../../host/system/resources.ts';
+import { type Environment, type LabPorts, packageRoot } from '../../lab/environment.ts';
+import type { GuestAccess } from '../../lab/guest-access.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { LabKeys } from './protocol.ts';
 

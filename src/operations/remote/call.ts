@@ -1,10 +1,10 @@
 // Runs one operation on the server, and connects it to the user's terminal and files.
-import { composeReadOnly, composeState, withLabName } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import { describeLab, type Streams } from '../../api/environment.ts';
 import { failureTexts } from '../../core/errors/reasons.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
+import { composeReadOnly, composeState, withLabName } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import { describeLab, type Streams } from '../../lab/environment.ts';
 import type { OperationName, RequestOf, ResultOf } from '../call.ts';
 import { isCallName, specs } from '../specs.ts';
 import { createClientPorts, receiveFile, withChunkSource, withNewFile } from './adapters.ts';

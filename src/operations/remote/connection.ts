@@ -1,7 +1,7 @@
 // A client's connection to its worker on a server. It is opened on demand, and again after it has ended.
-import { addJobListener } from '../../api/compose.ts';
-import { type Environment, packageRoot } from '../../api/environment.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
+import { addJobListener } from '../../lab/compose.ts';
+import { type Environment, packageRoot } from '../../lab/environment.ts';
 import {
   accessTo,
   type Channel,

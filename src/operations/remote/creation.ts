@@ -1,9 +1,9 @@
 // The operations that may create a lab on a server. This machine records the lab first, so that it is never forgotten.
-import { labRegistry } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import { labAt, type SelectedLab } from '../../api/environment.ts';
-import { locateLab } from '../../api/selection/selection.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
+import { labRegistry } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import { labAt, type SelectedLab } from '../../lab/environment.ts';
+import { locateLab } from '../../lab/selection/selection.ts';
 import type { RequestOf, ResultOf } from '../call.ts';
 import { type LabSite, withNewLab } from '../copies/new-lab.ts';
 import { importTarget } from '../copies/targets.ts';

@@ -1,12 +1,12 @@
 // Lets this machine's OpenSSH and Ansible reach the guests of a remote lab through the server.
-import { nodesWithAgent } from '../../api/agent.ts';
-import { composeState } from '../../api/compose.ts';
-import type { OperationContext } from '../../api/context.ts';
-import type { GuestAccess } from '../../api/guest-access.ts';
-import { userSshConfig } from '../../api/user-ssh-config.ts';
 import { type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath, qualifiedName, renderSshConfig } from '../../core/guest/ssh.ts';
 import { hostOf } from '../../core/remote/server.ts';
+import { nodesWithAgent } from '../../lab/agent.ts';
+import { composeState } from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import type { GuestAccess } from '../../lab/guest-access.ts';
+import { userSshConfig } from '../../lab/user-ssh-config.ts';
 import { type AnsibleRequest, type AnsibleResult, runAnsible } from '../access/ansible.ts';
 import type { LabSshConfig, SshConfigUse } from '../access/guests.ts';
 import type { RequestOf, ResultOf } from '../call.ts';

@@ -1,8 +1,6 @@
 // A remote lab as its client sees it: the record of its server, the claim on its name there, and the copy of its keys.
 import { basename, join } from 'node:path';
-import { labRegistry } from '../../api/compose.ts';
-import type { Environment, SelectedLab } from '../../api/environment.ts';
-import { attachCommandFor } from '../../api/selection/selection.ts';
+import * as z from 'zod';
 import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { uuid } from '../../core/base/schema.ts';
@@ -11,10 +9,12 @@ import type { SshConnection } from '../../core/guest/ssh.ts';
 import { isReplaced, type RemoteRecord, remoteRecordName, usedRecord } from '../../core/remote/record.ts';
 import { proxyCommand } from '../../core/remote/server.ts';
 import { labPaths } from '../../core/state/paths.ts';
+import { labRegistry } from '../../lab/compose.ts';
+import type { Environment, SelectedLab } from '../../lab/environment.ts';
+import { attachCommandFor } from '../../lab/selection/selection.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { inheritedKeyPrefix, writeKeys } from './adapters.ts';
 import type { ServerConnection } from './connection.ts';
-import * as z from 'zod';
 
 export interface RemoteLab {
   readonly environment: Environment;

@@ -1,9 +1,9 @@
 // Decides where each operation of a remote lab runs. Most run on the server; those below also work on this machine.
-import { labRegistry } from '../../api/compose.ts';
-import type { OperationContext, RemoteCalls } from '../../api/context.ts';
-import type { Environment } from '../../api/environment.ts';
-import { userSshConfig } from '../../api/user-ssh-config.ts';
 import { fail, type Failure, ok, type Result, usageError } from '../../core/errors/result.ts';
+import { labRegistry } from '../../lab/compose.ts';
+import type { OperationContext, RemoteCalls } from '../../lab/context.ts';
+import type { Environment } from '../../lab/environment.ts';
+import { userSshConfig } from '../../lab/user-ssh-config.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { installSshConfig } from '../access/connections.ts';
 import { localOperations, type OperationName, type RequestOf, type ResultOf } from '../call.ts';

@@ -2,9 +2,6 @@
 // its playbooks. Any manifest that the worker names is resolved, but files and secrets are sent only for the manifest of
 // the user's command. A request for anything else throws.
 import { Readable } from 'node:stream';
-import type { LabPorts, ReadOnlyPorts } from '../../api/environment.ts';
-import { loadManifest, locateManifest } from '../../api/manifest.ts';
-import { readPlaybookInputs, readProvisioning } from '../../api/provisioning.ts';
 import { playbookSettings } from '../../core/ansible/playbook-arguments.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
@@ -12,6 +9,9 @@ import type { Payload } from '../../core/provision/launch.ts';
 import type { InventorySource, Provisioning, ProvisionStep } from '../../core/provision/model.ts';
 import { type FileTree, runsOnControl, sentTree } from '../../core/provision/trees.ts';
 import { canonicalJson } from '../../core/spec/spec.ts';
+import type { LabPorts, ReadOnlyPorts } from '../../lab/environment.ts';
+import { loadManifest, locateManifest } from '../../lab/manifest.ts';
+import { readPlaybookInputs, readProvisioning } from '../../lab/provisioning.ts';
 import type { PasswordStore } from '../../ports/provision.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { OperationName } from '../call.ts';

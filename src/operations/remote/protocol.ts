@@ -1,7 +1,5 @@
 // The functions that a client and its worker on a server offer each other. Both run the same build, so the protocol has
 // no version. One operation runs at a time.
-import type { LogAddition } from '../../api/context.ts';
-import type { NodeOutput } from '../../api/guest-access.ts';
 import type { Uuid } from '../../core/base/primitives.ts';
 import type { Checkout } from '../../core/checkouts/model.ts';
 import type { Result } from '../../core/errors/result.ts';
@@ -10,6 +8,8 @@ import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { StepEnd } from '../../core/provision/launch.ts';
 import type { SecretSource } from '../../core/provision/model.ts';
 import type { FileTree } from '../../core/provision/trees.ts';
+import type { LogAddition } from '../../lab/context.ts';
+import type { NodeOutput } from '../../lab/guest-access.ts';
 import type { CheckedCheckout, Checkouts } from '../../ports/checkouts.ts';
 import type { ClientProject } from '../../ports/client.ts';
 import type { Answer, Confirmation } from '../../ports/host.ts';

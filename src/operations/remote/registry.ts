@@ -1,10 +1,10 @@
 // `attach` and `forget` for remote labs. Both need the server's word that the lab exists, or that it is gone.
-import { labRegistry } from '../../api/compose.ts';
-import type { Environment } from '../../api/environment.ts';
-import { noServer, otherRemoteLabs, readLabs, requestedServer } from '../../api/selection/selection.ts';
 import type { Uuid } from '../../core/base/primitives.ts';
 import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { isReplaced, remoteLabsDirectory, type RemoteRecord, usedRecord } from '../../core/remote/record.ts';
+import { labRegistry } from '../../lab/compose.ts';
+import type { Environment } from '../../lab/environment.ts';
+import { noServer, otherRemoteLabs, readLabs, requestedServer } from '../../lab/selection/selection.ts';
 import type { RegisteredLab } from '../../ports/labs.ts';
 
 /**

@@ -1,7 +1,7 @@
 // `tunnel`: mirrors the TCP forwards of a remote lab on this machine's loopback interface, as they come and go.
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { OperationContext } from '../../api/context.ts';
 import { ok, type Result, usageError } from '../../core/errors/result.ts';
+import type { OperationContext } from '../../lab/context.ts';
 import type { OpenForward } from '../access/port.ts';
 import type { RequestOf } from '../call.ts';
 import { openTunnel, type Tunnel } from './adapters.ts';

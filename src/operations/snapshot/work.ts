@@ -1,5 +1,5 @@
-import { requireProjectShares } from '../../api/moved-shares.ts';
-import { protectedByManifest } from '../../api/pending-protection.ts';
+import { requireProjectShares } from '../../lab/moved-shares.ts';
+import { protectedByManifest } from '../../lab/pending-protection.ts';
 import { changingLab, inLab } from '../implement.ts';
 import { previewSnapshotRestore, restoreSnapshot } from './restore.ts';
 import { saveSnapshot } from './save.ts';

@@ -3,8 +3,8 @@ import { mkdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, uti
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeEach, expect, test } from 'vitest';
-import { loadManifest } from '../../../src/api/manifest.ts';
-import { readSteps } from '../../../src/api/provisioning.ts';
+import { loadManifest } from '../../../src/lab/manifest.ts';
+import { readSteps } from '../../../src/lab/provisioning.ts';
 import { failure, ok } from '../../../src/core/errors/result.ts';
 import { renderSavedManifest } from '../../../src/core/manifest/render.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';

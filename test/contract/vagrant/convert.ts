@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parse } from 'yaml';
-import { convertVagrantfile } from '../../../src/api/convert.ts';
+import { convertVagrantfile } from '../../../src/lab/convert.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 
 /** A project directory with these files, and a home directory beside it. With a .gitignore, Git tracks the others. */

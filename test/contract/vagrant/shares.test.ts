@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
-import * as compose from '../../../src/api/compose.ts';
+import * as compose from '../../../src/lab/compose.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { convert, vagrantfile } from './convert.ts';
 

@@ -1,10 +1,10 @@
-import type { SshConfigPorts } from '../../../src/api/guest-access.ts';
+import type { SshConfigPorts } from '../../../src/lab/guest-access.ts';
 import { runCommand } from '../../../src/cli/run-command.ts';
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { suggestionOptionsAfter } from '../../../src/cli/run.ts';
-import type { LabPorts } from '../../../src/api/environment.ts';
+import type { LabPorts } from '../../../src/lab/environment.ts';
 import type { Command, Invocation } from '../../../src/cli/command.ts';
 import { commands } from '../../../src/cli/command-table.ts';
 import { present } from '../../../src/cli/output.ts';

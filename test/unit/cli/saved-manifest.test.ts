@@ -2,7 +2,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { loadManifest } from '../../../src/api/manifest.ts';
+import { loadManifest } from '../../../src/lab/manifest.ts';
 import { renderSavedManifest } from '../../../src/core/manifest/render.ts';
 import { parseSavedManifest } from '../../../src/core/recovery/rebuild.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';

@@ -3,7 +3,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { loadManifest } from '../../../src/api/manifest.ts';
+import { loadManifest } from '../../../src/lab/manifest.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
 import { oneHost } from '../core/manifest/resolve-text.ts';
 import { createTestDirectory } from './run-in-process.ts';

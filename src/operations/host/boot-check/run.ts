@@ -1,9 +1,6 @@
 // `doctor --boot`: creates, tests and destroys a temporary lab, and reports each step.
 import { release } from 'node:os';
 import { basename } from 'node:path';
-import { userHome } from '../../../api/compose.ts';
-import type { OperationContext } from '../../../api/context.ts';
-import type { LabPorts } from '../../../api/environment.ts';
 import { describeFailure } from '../../../core/errors/catalog.ts';
 import { all, fail, type Failure, ok, type Result } from '../../../core/errors/result.ts';
 import { consoleLines } from '../../../core/guest/boot-console.ts';
@@ -20,6 +17,9 @@ import {
 } from '../../../core/report/boot-check.ts';
 import type { DoctorReport } from '../../../core/report/reports.ts';
 import { needsHostIds } from '../../../core/shares/access.ts';
+import { userHome } from '../../../lab/compose.ts';
+import type { OperationContext } from '../../../lab/context.ts';
+import type { LabPorts } from '../../../lab/environment.ts';
 import type { EventSink } from '../../../ports/host.ts';
 import { describeImage, pullImages } from '../../image/cache.ts';
 import { work as inspect } from '../../inspect/work.ts';

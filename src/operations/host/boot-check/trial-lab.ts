@@ -2,9 +2,6 @@
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { isLeftover, newScratchPath, type ScratchLocation } from '../../../api/adapters.ts';
-import type { OperationContext } from '../../../api/context.ts';
-import { labAt, type LabPorts } from '../../../api/environment.ts';
 import { lastLine } from '../../../core/base/text.ts';
 import { describeFailure, describeFailures, plainCommand } from '../../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
@@ -13,6 +10,9 @@ import { endStartup, withoutStartupOutput } from '../../../core/guest/startup-fi
 import { imageVariable } from '../../../core/manifest/image-override.ts';
 import type { OperationReport } from '../../../core/report/reports.ts';
 import { describeWarning } from '../../../core/warnings/catalog.ts';
+import { isLeftover, newScratchPath, type ScratchLocation } from '../../../lab/adapters.ts';
+import type { OperationContext } from '../../../lab/context.ts';
+import { labAt, type LabPorts } from '../../../lab/environment.ts';
 import type { EventSink } from '../../../ports/host.ts';
 import { work as access } from '../../access/work.ts';
 import { work as nodes } from '../../nodes/work.ts';

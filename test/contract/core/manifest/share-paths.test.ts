@@ -3,7 +3,7 @@ import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { describe, expect, test } from 'vitest';
-import { loadManifest } from '../../../../src/api/manifest.ts';
+import { loadManifest } from '../../../../src/lab/manifest.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { shareOverlaps } from '../../../../src/core/shares/model.ts';
 import { createManifestFiles } from '../../../../src/host/files/inputs.ts';

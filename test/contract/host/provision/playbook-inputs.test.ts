@@ -1,8 +1,8 @@
 import { mkdirSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { loadManifest } from '../../../../src/api/manifest.ts';
-import { readSteps } from '../../../../src/api/provisioning.ts';
+import { loadManifest } from '../../../../src/lab/manifest.ts';
+import { readSteps } from '../../../../src/lab/provisioning.ts';
 import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';

@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { loadManifest } from '../../../../src/api/manifest.ts';
-import { readProvisioning } from '../../../../src/api/provisioning.ts';
+import { loadManifest } from '../../../../src/lab/manifest.ts';
+import { readProvisioning } from '../../../../src/lab/provisioning.ts';
 import { sentTree } from '../../../../src/core/provision/trees.ts';
 import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
 import { checkSize } from '../../../../src/host/provision/files.ts';

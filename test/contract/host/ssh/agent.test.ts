@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { checkAgent, findAgent } from '../../../../src/api/agent.ts';
-import { withAgentOption } from '../../../../src/api/user-session.ts';
+import { checkAgent, findAgent } from '../../../../src/lab/agent.ts';
+import { withAgentOption } from '../../../../src/lab/user-session.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 function callerWith(config, env = { SSH_AUTH_SOCK: '/default', OTHER: '/other' }) {

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { readVariables } from '../../../src/api/variables.ts';
+import { readVariables } from '../../../src/lab/variables.ts';
 import { ok } from '../../../src/core/errors/result.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { work } from '../../../src/operations/host/work.ts';
 import { describeFailure } from '../../../src/core/errors/catalog.ts';
 import { failure, ok } from '../../../src/core/errors/result.ts';
-import { loadManifest } from '../../../src/api/manifest.ts';
+import { loadManifest } from '../../../src/lab/manifest.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
 import { fileTree } from '../../fakes/file-tree.ts';
 import { modelPackages } from '../../fakes/model-packages.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { loadManifest } from '../../../src/api/manifest.ts';
+import { loadManifest } from '../../../src/lab/manifest.ts';
 import { createManifestFiles } from '../../../src/host/files/inputs.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { writeProject } from '../../lab/provision/ansible-project.ts';

@@ -1,8 +1,8 @@
 // Warns about playbook steps in which `hosts: all` includes the machine that runs Ansible.
+import { inventoriesInArguments } from '../../core/ansible/playbook-arguments.ts';
 import type { Notice } from '../../core/manifest/diagnostics.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import { localNames } from '../../core/manifest/this-computer.ts';
-import { inventoriesInArguments } from '../../core/ansible/playbook-arguments.ts';
 import type { ManifestFiles } from '../../ports/host.ts';
 
 /** `directory` is the base of the paths in `args`. Dynamic inventories are not run. */

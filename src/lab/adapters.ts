@@ -2,14 +2,14 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { qemuHypervisor } from '../backends/qemu/backend.ts';
+import { ensureSocketDirectory } from '../backends/qemu/files.ts';
 import { hasFirmware } from '../backends/qemu/host/capabilities.ts';
 import { qemuConsole } from '../backends/qemu/process/console.ts';
 import { qemuRootShell } from '../backends/qemu/process/root-shell.ts';
-import { ensureSocketDirectory } from '../backends/qemu/files.ts';
 import { createLabService } from '../backends/service/supervisor.ts';
-import { createLabSwitch } from '../backends/switch/supervisor.ts';
 import { createShareServers } from '../backends/shares/servers.ts';
 import { createShareWatchers } from '../backends/shares/watcher/supervisor.ts';
+import { createLabSwitch } from '../backends/switch/supervisor.ts';
 import { labDirectories } from '../core/state/paths.ts';
 import { createArchives } from '../host/archive/archives.ts';
 import { createCheckouts } from '../host/checkouts/checkouts.ts';

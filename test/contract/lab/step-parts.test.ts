@@ -2,7 +2,7 @@
 import { chmodSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { readSteps } from '../../../src/api/provisioning.ts';
+import { readSteps } from '../../../src/lab/provisioning.ts';
 import { changedParts } from '../../../src/core/provision/parts.ts';
 import { inspectStepFile, inspectTree } from '../../../src/host/provision/files.ts';
 import { sha256 } from '../../fakes/model-ports.ts';
