@@ -4,8 +4,7 @@ import { availableParallelism, constants } from 'node:os';
 import { join } from 'node:path';
 import { cache, root } from './lib/checkout.mjs';
 import { run } from './lib/run.mjs';
-import { costOf, formatCoreHours } from './verify/budget.mjs';
-import { durationsFile, elapsedSeconds, formatSeconds, measure, saveDurations } from './verify/durations.mjs';
+import { coreSeconds, durationsFile, elapsedSeconds, formatSeconds, saveDurations } from './verify/durations.mjs';
 import { parseOptions, usage, UsageError } from './verify/options.mjs';
 import { openResults, resultDirectory } from './verify/results.mjs';
 import { currentRevision, findEarlierRun } from './verify/revisions.mjs';
@@ -60,11 +59,10 @@ async function test(selected, context) {
   // The release tier also needs the user's micromamba.
   const envOf = ({ tier }) => (tier === 'quick' ? env : { ...env, PATH: `${env.PATH}:${process.env.PATH}` });
   const suites = await runTests(selected, { ...context, envOf, print, signal, cores: availableParallelism() });
-  const results = openResults(resultDirectory(root, context.revision, 'release', env));
   for (const [index, suite] of suites.entries()) {
     const seconds = elapsedSeconds(suite.results);
     const isWhole = selected[index].tier === 'release' && suite.failed + suite.left === 0;
-    const cost = isWhole ? `, ${formatCoreHours(costOf(selected[index], measure(selected[index], results)))}` : '';
+    const cost = isWhole ? `, ${(coreSeconds(selected[index], suite.results) / 3600).toFixed(2)} core-hours` : '';
     record(`tests: ${suite.name}${cost}`, seconds, suite);
   }
   if (signal.aborted || totals.failed > 0) await removeAbandonedLabs();

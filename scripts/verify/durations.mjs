@@ -1,4 +1,5 @@
-// The times of test files: the checked-in seconds of each file, and the totals of a run.
+// The times of test files: the checked-in seconds of each long file, which order the queue and balance the shards, and the
+// totals of a run.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
@@ -10,21 +11,24 @@ const checkedIn = join(root, durationsFile);
 
 export const readDurations = (path = checkedIn) => JSON.parse(readFileSync(path, 'utf8'));
 
-/** Updates the records of the passed files, and drops those of deleted files. Returns the number of updated records. */
+/**
+ * Updates the records of the passed files that have their own process, and drops those of deleted files. Returns the
+ * number of updated records.
+ */
 export function saveDurations(suites, results, path = checkedIn) {
-  const measured = Object.assign({}, ...suites.map((suite) => measure(suite, results)));
-  const durations = { ...readDurations(path), ...measured };
+  const durations = readDurations(path);
+  const longFiles = suites.filter(({ hasShortFiles }) => !hasShortFiles).flatMap(({ files }) => files);
+  const passed = longFiles.filter((file) => isWholePass(results.read(file)) && isTimed(results.read(file)));
+  for (const file of passed) durations[file] = Math.ceil(elapsedSeconds([results.read(file)]));
   const kept = Object.keys(durations).filter((file) => existsSync(join(root, file)));
-  if (Object.keys(measured).length > 0) writeFileSync(path, `${JSON.stringify(durations, kept.sort(), 2)}\n`);
-  return Object.keys(measured).length;
+  if (passed.length > 0) writeFileSync(path, `${JSON.stringify(durations, kept.sort(), 2)}\n`);
+  return passed.length;
 }
 
-/** The seconds of each passed file. Files that share a process have one record, which is in core-seconds. */
-export function measure({ name, files, hasShortFiles }, results) {
-  const passed = files.filter((file) => isWholePass(results.read(file)) && isTimed(results.read(file)));
-  const secondsOf = (some) => Math.ceil(elapsedSeconds(some.map(results.read)));
-  if (!hasShortFiles) return Object.fromEntries(passed.map((file) => [file, secondsOf([file])]));
-  return passed.length === files.length ? { [`test/${name}`]: secondsOf(files) * availableParallelism() } : {};
+/** The measured cost of a suite. Short files share a process on all cores, and any other file has one core. */
+export function coreSeconds({ hasShortFiles }, results) {
+  if (hasShortFiles) return elapsedSeconds(results) * availableParallelism();
+  return results.reduce((sum, result) => sum + elapsedSeconds([result]), 0);
 }
 
 /** The time during which at least one of these files ran. It excludes the pauses between resumed runs. */

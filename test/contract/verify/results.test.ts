@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { elapsedSeconds, readDurations, saveDurations } from '../../../scripts/verify/durations.mjs';
+import { coreSeconds, elapsedSeconds, readDurations, saveDurations } from '../../../scripts/verify/durations.mjs';
 import { countTests, openResults, resultDirectory } from '../../../scripts/verify/results.mjs';
 import { currentRevision, findEarlierRun } from '../../../scripts/verify/revisions.mjs';
 import { runTests } from '../../../scripts/verify/tests.mjs';
@@ -145,20 +145,28 @@ test('each finished test restarts the time limit', async () => {
   expect(refresh).toHaveBeenCalledTimes(2);
 });
 
-test('saved durations come only from passed files, and drop deleted files', () => {
+test('saved durations come only from passed long files, and drop deleted files', () => {
   const results = openResults(temporaryDirectory('paddock-verify-'));
   const path = join(results.directory, 'durations.json');
   writeFileSync(path, JSON.stringify({ 'README.md': 1, LICENSE: 2, deleted: 3 }));
   const pass = { failures: [], skipReasons: [], startedMs: 1000, endedMs: 8500 };
   results.write('README.md', pass);
+  results.write('CHANGELOG.md', pass);
   results.write('SECURITY.md', { ...pass, takenFrom: 'earlier' });
   results.write('LICENSE', { failures: ['boots'], startedMs: 1000, endedMs: 9000 });
   const suites = [
     { name: 'real', files: ['README.md', 'LICENSE', 'SECURITY.md', 'package.json'] },
-    { name: 'unit', files: ['README.md', 'SECURITY.md'], hasShortFiles: true },
-    { name: 'compat', files: ['README.md', 'LICENSE'], hasShortFiles: true },
+    { name: 'unit', files: ['CHANGELOG.md'], hasShortFiles: true },
   ];
-  expect(saveDurations(suites, results, path)).toBe(3);
-  const unit = { 'test/unit': 8 * availableParallelism() };
-  expect(readDurations(path)).toEqual({ 'README.md': 8, 'SECURITY.md': 8, LICENSE: 2, ...unit });
+  expect(saveDurations(suites, results, path)).toBe(2);
+  expect(readDurations(path)).toEqual({ 'README.md': 8, 'SECURITY.md': 8, LICENSE: 2 });
+});
+
+test('a suite costs the time of each file, or its elapsed time on every core if its files share a process', () => {
+  const results = [
+    { startedMs: 0, endedMs: 4000 },
+    { startedMs: 1000, endedMs: 6000 },
+  ];
+  expect(coreSeconds({}, results)).toBe(9);
+  expect(coreSeconds({ hasShortFiles: true }, results)).toBe(6 * availableParallelism());
 });
