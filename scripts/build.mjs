@@ -183,7 +183,7 @@ async function build() {
     bundle({ ...commonjs, entryPoints: ['src/backends/service/main.ts'], outfile: 'dist/service.cjs' }),
     bundle({
       ...commonjs,
-      entryPoints: ['src/backends/shares/watcher/main.ts'],
+      entryPoints: ['src/backends/service/watcher/main.ts'],
       outfile: 'dist/watcher.cjs',
       define,
       // Without an export, publint takes the text "disk import" for the syntax of an ES module.

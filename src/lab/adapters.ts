@@ -1,15 +1,15 @@
 // Wires the host, QEMU and guest adapters to the engine's ports.
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { createLabSwitch } from '../backends/network/lab-switch.ts';
+import { ensureSocketDirectory } from '../backends/process/runtime-files.ts';
 import { qemuHypervisor } from '../backends/qemu/backend.ts';
-import { ensureSocketDirectory } from '../backends/qemu/files.ts';
 import { hasFirmware } from '../backends/qemu/host/capabilities.ts';
 import { qemuConsole } from '../backends/qemu/process/console.ts';
 import { qemuRootShell } from '../backends/qemu/process/root-shell.ts';
-import { createLabService } from '../backends/service/supervisor.ts';
+import { createLabService } from '../backends/service-client/supervisor.ts';
 import { createShareServers } from '../backends/shares/servers.ts';
-import { createShareWatchers } from '../backends/shares/watcher/supervisor.ts';
-import { createLabSwitch } from '../backends/switch/supervisor.ts';
+import { createShareWatchers } from '../backends/shares/watchers.ts';
 import { labDirectories } from '../core/state/paths.ts';
 import { createArchives } from '../host/archive/archives.ts';
 import { createCheckouts } from '../host/checkouts/checkouts.ts';

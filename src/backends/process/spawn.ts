@@ -5,8 +5,8 @@ import { basename } from 'node:path';
 import { stderrTail } from '../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { FailedCommand } from '../../core/state/step-status.ts';
-import { poll } from '../control-socket.ts';
-import { openPrivateLog } from '../qemu/files.ts';
+import { poll } from './poll.ts';
+import { openPrivateLog } from './runtime-files.ts';
 import { spawnInOwnScope } from './scope.ts';
 
 const launchTimeoutMs = 30_000;

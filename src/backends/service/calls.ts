@@ -1,21 +1,21 @@
-// Carries out the calls of protocol.ts.
+// Carries out the calls of service-protocol/calls.ts.
 import type { Socket } from 'node:net';
 import pLimit from 'p-limit';
 import type { Uuid } from '../../core/base/primitives.ts';
 import type { PortForward } from '../../core/spec/spec.ts';
-import { appendPrivateLog } from '../qemu/files.ts';
+import { appendPrivateLog } from '../process/runtime-files.ts';
 import { openQmp, type QmpClient } from '../qemu/monitor/qmp.ts';
 import { isTcp } from '../qemu/monitor/replies.ts';
-import { Relay } from '../relay/relay.ts';
-import { WatcherThread } from '../shares/watcher/thread.ts';
-import { Capture } from '../switch/capture.ts';
-import { probeFrames } from '../switch/datagram-frames.ts';
-import { LearningSwitch } from '../switch/learning-switch.ts';
-import { NameTable } from '../switch/names.ts';
-import type { SwitchState } from '../switch/protocol.ts';
-import { Watchdogs } from '../switch/watchdog.ts';
-import { messageOf, type ProblemLog, problemLog } from './problem-log.ts';
-import type { Calls, RequestOf, ResultOf, VmAccess } from './protocol.ts';
+import type { Calls, RequestOf, ResultOf, VmAccess } from '../service-protocol/calls.ts';
+import type { SwitchState } from '../service-protocol/switch.ts';
+import { messageOf, type ProblemLog, problemLog } from './common/problem-log.ts';
+import { Relay } from './relay/relay.ts';
+import { Capture } from './switch/capture.ts';
+import { probeFrames } from './switch/datagram-frames.ts';
+import { LearningSwitch } from './switch/learning-switch.ts';
+import { NameTable } from './switch/names.ts';
+import { Watchdogs } from './switch/watchdog.ts';
+import { WatcherThread } from './watcher/thread.ts';
 
 const monitorTimeoutMs = 10_000;
 

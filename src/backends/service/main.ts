@@ -4,10 +4,10 @@ import { existsSync, lstatSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { attempt } from '../../core/base/primitives.ts';
-import { encodeMessage, readMessage } from '../control-socket.ts';
-import { type Message, protocolNumber, serviceFlag } from './protocol.ts';
+import { type Message, protocolNumber, serviceFlag } from '../service-protocol/calls.ts';
+import { encodeMessage, readMessage } from '../service-protocol/messages.ts';
 import { Service } from './calls.ts';
-import { logException, messageOf } from './problem-log.ts';
+import { logException, messageOf } from './common/problem-log.ts';
 
 const tickMs = 500;
 /** Counting ticks instead of time keeps a suspended host from looking idle. */

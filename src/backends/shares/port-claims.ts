@@ -4,7 +4,8 @@ import { basename, dirname, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { labDirectories } from '../../core/state/paths.ts';
 import type { LabClaims, LabLocations } from '../../ports/shares.ts';
-import { errorCodeOrText, readCacheFile, syncPath } from '../qemu/files.ts';
+import { errorCodeOrText } from '../process/runtime-files.ts';
+import { readCacheFile, syncPath } from '../qemu/files.ts';
 
 /** The lock owner writes the file for `vm_ports`. Each watcher writes that of its node. */
 const declaredName = 'declared.claims';

@@ -10,10 +10,11 @@ import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ShareProcess } from '../../core/shares/model.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import type { PresentProcess, Processes } from '../../ports/host.ts';
-import { ensureSocketDirectory, type QemuHost } from '../qemu/files.ts';
-import { type DetachedProcess, failedCommand, spawnDetached, type SpawnedProgram } from '../process/spawn.ts';
-import { isListening } from '../qemu/host/linux.ts';
+import { ensureSocketDirectory } from '../process/runtime-files.ts';
 import { sendSignal, waitForProcessExit } from '../process/signals.ts';
+import { type DetachedProcess, failedCommand, spawnDetached, type SpawnedProgram } from '../process/spawn.ts';
+import type { QemuHost } from '../qemu/files.ts';
+import { isListening } from '../qemu/host/linux.ts';
 import { serverTitle, shareCommand, socketArgument } from './virtiofsd-args.ts';
 import { readyMessage } from './virtiofsd-probe.ts';
 

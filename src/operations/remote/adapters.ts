@@ -1,6 +1,6 @@
 // Wires the host's adapters to both ends of a remote lab.
 import { dirname, join, resolve } from 'node:path';
-import { ensureSocketDirectory } from '../../backends/qemu/files.ts';
+import { ensureSocketDirectory } from '../../backends/process/runtime-files.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { remoteLabsDirectory } from '../../core/remote/record.ts';
 import { isLabName, labDirectories, labPaths } from '../../core/state/paths.ts';

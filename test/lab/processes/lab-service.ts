@@ -1,6 +1,6 @@
 // The service of a lab. The benchmark also uses this module, so it must not import Vitest.
-import { sendRequest } from '../../../src/backends/control-socket.ts';
-import { protocolNumber } from '../../../src/backends/service/protocol.ts';
+import { sendRequest } from '../../../src/backends/service-protocol/messages.ts';
+import { protocolNumber } from '../../../src/backends/service-protocol/calls.ts';
 import { createProcesses } from '../../../src/host/system/linux.ts';
 
 /** The processes of all labs in the test directory that run with this flag. */

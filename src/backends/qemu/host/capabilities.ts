@@ -6,9 +6,8 @@ import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, normalize } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as z from 'zod';
-import { isExecutable } from '../../../host/system/exec.ts';
-import type { Infer } from '../../../core/base/schema.ts';
 import toolLocations from '../../../../qemu/tool-locations.json' with { type: 'json' };
+import type { Infer } from '../../../core/base/schema.ts';
 import { stderrTail } from '../../../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import {
@@ -19,7 +18,10 @@ import {
   type ToolHost,
 } from '../../../core/spec/host-tools.ts';
 import type { AcceleratorReport } from '../../../core/spec/vm.ts';
+import { isExecutable } from '../../../host/system/exec.ts';
 import type { AcceleratorRequest, HostFeatures, SelectedAccelerator } from '../../../ports/backend.ts';
+import { errorCodeOrText } from '../../process/runtime-files.ts';
+import { isReadable, type QemuHost, readCacheFile, writeCacheFile } from '../files.ts';
 import {
   acceleratorProbes,
   featureQueries,
@@ -31,7 +33,6 @@ import {
   describeProbeFailure,
   parseFeatureReplies,
 } from './features.ts';
-import { errorCodeOrText, isReadable, type QemuHost, readCacheFile, writeCacheFile } from '../files.ts';
 import { findFirmwares } from './firmware.ts';
 import { diagnoseKvm, kvmAccessError, type KvmDiagnosis } from './kvm.ts';
 

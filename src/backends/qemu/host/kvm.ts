@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync 
 import { join } from 'node:path';
 import { attempt } from '../../../core/base/primitives.ts';
 import type { KvmProblem } from '../../../core/spec/vm.ts';
-import { errorCodeOrText } from '../files.ts';
+import { errorCodeOrText } from '../../process/runtime-files.ts';
 
 /** In order of precedence: a file hides the files of the same name in later directories. */
 const modprobeDirectories = ['/etc', '/run', '/usr/local/lib', '/usr/lib', '/lib'].map((base) => `${base}/modprobe.d`);

@@ -9,9 +9,18 @@ import { relaySockets } from '../../../core/spec/vm.ts';
 import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
 import { standardSshPort } from '../../../core/state/ssh-ports.ts';
 import type { ForwardProblems, SshRoute, VmTarget, WantedForwards } from '../../../ports/backend.ts';
-import type { RelayConfig, RelayState } from '../../relay/relay.ts';
-import { directoryOf, briefly, ensureService, isMissing, query, releaseVm, serveVm } from '../../service/supervisor.ts';
-import { canUseSocketDirectory, type QemuHost } from '../files.ts';
+import { canUseSocketDirectory } from '../../process/runtime-files.ts';
+import {
+  directoryOf,
+  briefly,
+  ensureService,
+  isMissing,
+  query,
+  releaseVm,
+  serveVm,
+} from '../../service-client/supervisor.ts';
+import type { RelayConfig, RelayState } from '../../service-protocol/relay.ts';
+import type { QemuHost } from '../files.ts';
 import { type Monitor, queryRunState, withMonitor } from '../monitor/monitor.ts';
 import { forwardRule, guestEndpoint, hasHumanMonitor, hostEndpoint, isTcp, readForwards } from '../monitor/replies.ts';
 import { findSwitchNics, isOutdatedVm } from './private-network.ts';

@@ -6,7 +6,7 @@ import { attempt } from '../../../core/base/primitives.ts';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import { parseResolverConfig, type ResolverConfig } from '../../../core/network/resolver-config.ts';
 import type { Hypervisor } from '../../../ports/backend.ts';
-import { errorCodeOrText } from '../files.ts';
+import { errorCodeOrText } from '../../process/runtime-files.ts';
 
 /** The check has two rounds of queries. */
 const roundMs = { thorough: 2_000, quick: 500 };

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ok, type Result } from '../../../core/errors/result.ts';
 import { relaunchLine } from '../../../core/guest/boot-console.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
-import { appendPrivateLog, readLogTail } from '../files.ts';
+import { appendPrivateLog, readLogTail } from '../../process/runtime-files.ts';
 
 const pollMs = 1000;
 

@@ -2,7 +2,7 @@
 import { PassThrough, Readable } from 'node:stream';
 import { readBootProgress } from '../../../core/guest/boot-console.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
-import { readLogTail } from '../files.ts';
+import { readLogTail } from '../../process/runtime-files.ts';
 import { qemuRootShell } from './root-shell.ts';
 
 const timeoutMs = 30_000;

@@ -3,7 +3,7 @@ import { finalPanicLine } from '../../../core/guest/boot-console.ts';
 import { sanitizeGuestMessage } from '../../../core/guest/results.ts';
 import type { Halt } from '../../../core/spec/vm.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
-import { readLogTail } from '../files.ts';
+import { readLogTail } from '../../process/runtime-files.ts';
 import { lastRunLines } from '../monitor/replies.ts';
 
 /** The run state after the accelerator has given up on a guest. Only a reset leaves it. */

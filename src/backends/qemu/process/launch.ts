@@ -5,13 +5,13 @@ import type { LockCheck } from '../../../core/state/permits.ts';
 import type { ProcessIdentity } from '../../../core/state/process-identity.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
-import type { ProcessSpec } from './args.ts';
-import { appendPrivateLog, ensureSocketDirectory } from '../files.ts';
-import { markRelaunch } from './console-log.ts';
-import { queryIdentity, type IdentityAnswer } from '../monitor/qmp.ts';
-import { launchMarker } from '../monitor/replies.ts';
+import { appendPrivateLog, ensureSocketDirectory } from '../../process/runtime-files.ts';
 import { waitForProcessExit } from '../../process/signals.ts';
 import { type DetachedProcess, failedCommand, spawnDetached } from '../../process/spawn.ts';
+import { queryIdentity, type IdentityAnswer } from '../monitor/qmp.ts';
+import { launchMarker } from '../monitor/replies.ts';
+import type { ProcessSpec } from './args.ts';
+import { markRelaunch } from './console-log.ts';
 import { signalVm } from './stop.ts';
 
 /** A launch takes about 200 ms on an idle host. */

@@ -3,13 +3,13 @@ import type { Result } from '../../../core/errors/result.ts';
 import type { LockCheck } from '../../../core/state/permits.ts';
 import type { ProcessIdentity } from '../../../core/state/process-identity.ts';
 import type { VmConfig } from '../../../ports/backend.ts';
-import { releaseVm } from '../../service/supervisor.ts';
-import { vmProcess } from './args.ts';
+import { releaseVm } from '../../service-client/supervisor.ts';
 import type { QemuHost } from '../files.ts';
-import { forwardPorts, relayPorts } from '../network/forwards.ts';
-import { discardVm, launchVm } from './launch.ts';
-import { readResolverConfig } from '../network/name-servers.ts';
 import { isTcp } from '../monitor/replies.ts';
+import { forwardPorts, relayPorts } from '../network/forwards.ts';
+import { readResolverConfig } from '../network/name-servers.ts';
+import { vmProcess } from './args.ts';
+import { discardVm, launchVm } from './launch.ts';
 
 /** If a forward cannot be opened, the VM is terminated before its guest has run. */
 export async function launchWithRelay(

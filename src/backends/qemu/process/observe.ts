@@ -17,11 +17,9 @@ import {
 import { type DiskStall, ioError, type VmExit } from '../../../core/spec/vm.ts';
 import type { VmConfig, VmInfo, VmTarget } from '../../../ports/backend.ts';
 import type { PresentProcess, Processes, Programs } from '../../../ports/host.ts';
+import { readLogTail } from '../../process/runtime-files.ts';
+import { lockedImage, type QemuHost } from '../files.ts';
 import { findTool } from '../host/capabilities.ts';
-import { lockedImage, type QemuHost, readLogTail } from '../files.ts';
-import { findHalt } from './halt.ts';
-import { diskFiles, hasUuidArgument, isVmProcess } from './process-table.ts';
-import { shareReading } from './shared-reading.ts';
 import { type Monitor, queryRunState, refused, withMonitor } from '../monitor/monitor.ts';
 import { queryIdentity, type QmpClient } from '../monitor/qmp.ts';
 import {
@@ -32,6 +30,9 @@ import {
   readMemoryBytes,
   readStatus,
 } from '../monitor/replies.ts';
+import { findHalt } from './halt.ts';
+import { diskFiles, hasUuidArgument, isVmProcess } from './process-table.ts';
+import { shareReading } from './shared-reading.ts';
 
 /** Together with two qemu-img calls, these timeouts bound the duration of an observation. */
 const qmpTimeoutMs = 3_000;

@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { DiskSource } from '../../../ports/backend.ts';
-import { errorCodeOrText, type QemuHost } from '../files.ts';
+import { errorCodeOrText } from '../../process/runtime-files.ts';
+import type { QemuHost } from '../files.ts';
 import { readResizedHeader, type ResizedHeader } from './snapshot-table.ts';
 import { backingFileOf, detectFormat, runQemuImg } from './volumes.ts';
 

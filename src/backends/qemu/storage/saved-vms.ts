@@ -26,9 +26,10 @@ import {
   type Together,
   immediately,
 } from '../../../ports/backend.ts';
+import { errorCodeOrText, readLogTail } from '../../process/runtime-files.ts';
+import { type QemuHost, syncPath } from '../files.ts';
+import { emulatedIrqchipAccelerator } from '../host/features.ts';
 import { plugCpus, queryMemory, resumeVm } from '../monitor/control.ts';
-import { errorCodeOrText, type QemuHost, readLogTail, syncPath } from '../files.ts';
-import { stopVm } from '../process/stop.ts';
 import {
   cancelMigration,
   type Monitor,
@@ -38,12 +39,12 @@ import {
   waitForMigration,
   withMonitor,
 } from '../monitor/monitor.ts';
-import { emulatedIrqchipAccelerator } from '../host/features.ts';
-import { freezeVm } from './layers.ts';
-import { observeVm } from '../process/observe.ts';
-import { acceleratorOf } from '../process/process-table.ts';
 import { connectSocket, hasReleasedDisks } from '../monitor/qmp.ts';
 import { parseLoadError } from '../monitor/replies.ts';
+import { observeVm } from '../process/observe.ts';
+import { acceleratorOf } from '../process/process-table.ts';
+import { stopVm } from '../process/stop.ts';
+import { freezeVm } from './layers.ts';
 import { compareWithSnapshot } from './snapshot-table.ts';
 import { applySnapshot, deleteOfflineSnapshot, deleteSnapshot, takeSnapshot } from './snapshots.ts';
 import { detectFormat } from './volumes.ts';

@@ -8,9 +8,12 @@ import { type ImageInfo, isSameBase } from '../../../core/image/facts.ts';
 import { unknownVmFailure } from '../../../core/recovery/evidence.ts';
 import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
 import type { DiskSize, VmTarget } from '../../../ports/backend.ts';
+import { errorCodeOrText } from '../../process/runtime-files.ts';
+import { lockedImage, type QemuHost, syncPath } from '../files.ts';
 import { findTool } from '../host/capabilities.ts';
-import { errorCodeOrText, lockedImage, type QemuHost, syncPath } from '../files.ts';
 import { type Monitor, refused, withMonitor } from '../monitor/monitor.ts';
+import { hasReleasedDisks, runQmpCommand } from '../monitor/qmp.ts';
+import { type LiveImage, readLiveImage } from '../monitor/replies.ts';
 import { observeVm } from '../process/observe.ts';
 import {
   fileSystemBySignature,
@@ -24,8 +27,6 @@ import {
   l2TableOffsets,
   signatureBytes,
 } from './qcow2.ts';
-import { hasReleasedDisks, runQmpCommand } from '../monitor/qmp.ts';
-import { type LiveImage, readLiveImage } from '../monitor/replies.ts';
 
 const createTimeoutMs = 30_000;
 const resizeTimeoutMs = 60_000;

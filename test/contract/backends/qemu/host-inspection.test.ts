@@ -5,11 +5,11 @@ import type { ProgramRequest, Programs } from '../../../../src/ports/host.ts';
 import { findTool } from '../../../../src/backends/qemu/host/capabilities.ts';
 import { checkImageLock } from '../../../../src/backends/qemu/process/observe.ts';
 import { LineBuffer } from '../../../../src/backends/qemu/monitor/qmp.ts';
-import { ensureSocketDirectory, openPrivateLog } from '../../../../src/backends/qemu/files.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { createBackendFixture } from '../hypervisor/fixture.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { ensureSocketDirectory, openPrivateLog } from '../../../../src/backends/process/runtime-files.ts';
 
 function folder(): string {
   return temporaryDirectory('look-');

@@ -1,9 +1,9 @@
 import { chmodSync, chownSync, mkdirSync, statSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ensureSocketDirectory } from '../../../../src/backends/qemu/files.ts';
 import { temporaryHome } from '../../../fakes/temporary-home.ts';
 import { needs } from '../../../setup/needs.ts';
+import { ensureSocketDirectory } from '../../../../src/backends/process/runtime-files.ts';
 
 const asRoot = process.getuid?.() === 0;
 const stranger = 65_534;

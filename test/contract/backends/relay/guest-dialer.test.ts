@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { GuestDialer } from '../../../../src/backends/relay/guest-dialer.ts';
+import { GuestDialer } from '../../../../src/backends/service/relay/guest-dialer.ts';
 
 const row = (state, descriptor) => `  TCP[${state}]  ${descriptor}  127.0.0.1 40000  10.0.2.15  22  0  0\n`;
 const older = row('SYN_SENT', 11) + row('ESTABLISHED', 12);

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { PortRelay } from '../../../../src/backends/relay/port-relay.ts';
+import { PortRelay } from '../../../../src/backends/service/relay/port-relay.ts';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
 import { system } from '../../../../src/host/system/platform.ts';
 import { needs } from '../../../setup/needs.ts';

@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { scanHostKey } from '../../../../src/backends/relay/ssh-probes.ts';
-import { SshRouter } from '../../../../src/backends/relay/ssh-router.ts';
+import { scanHostKey } from '../../../../src/backends/service/relay/ssh-probes.ts';
+import { SshRouter } from '../../../../src/backends/service/relay/ssh-router.ts';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
 import { firstRows, releaseTest } from '../../../setup/tiers.ts';
 
-vi.mock('../../../../src/backends/relay/ssh-probes.ts', async (original) => ({
+vi.mock('../../../../src/backends/service/relay/ssh-probes.ts', async (original) => ({
   ...(await original()),
   scanHostKey: vi.fn(),
 }));

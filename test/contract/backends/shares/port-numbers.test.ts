@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { PortNumbers } from '../../../../src/backends/shares/watcher/port-numbers.ts';
+import { PortNumbers } from '../../../../src/backends/service/watcher/port-numbers.ts';
 import { nodeClaimsFile, updateLabClaims } from '../../../../src/backends/shares/port-claims.ts';
 import { labLocations } from '../../../../src/host/state/layout.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';

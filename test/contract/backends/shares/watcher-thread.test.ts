@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { WatcherThread } from '../../../../src/backends/shares/watcher/thread.ts';
+import { WatcherThread } from '../../../../src/backends/service/watcher/thread.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 const config = { shares: [], autoPorts: { node: 'dev' } };

@@ -20,8 +20,8 @@ import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { poll, sendRequest } from '../../../../src/backends/control-socket.ts';
-import { protocolNumber } from '../../../../src/backends/service/protocol.ts';
+import { sendRequest } from '../../../../src/backends/service-protocol/messages.ts';
+import { protocolNumber } from '../../../../src/backends/service-protocol/calls.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../../lab/build-command.ts';
 import { checkout } from '../../../lab/checkout.ts';
@@ -29,6 +29,7 @@ import { callService } from '../../../lab/processes/lab-service.ts';
 import { until } from '../../../lab/until.ts';
 import { needs } from '../../../setup/needs.ts';
 import { releaseTest } from '../../../setup/tiers.ts';
+import { poll } from '../../../../src/backends/process/poll.ts';
 
 const bridge = `#!${process.execPath}
 if (process.argv.includes('-O')) process.exit();

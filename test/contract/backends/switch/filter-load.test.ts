@@ -6,13 +6,13 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { withPrefix } from '../../../../src/backends/switch/gateway-frames.ts';
-import { readRefusalLog } from '../../../../src/backends/switch/refusal-log.ts';
+import { withPrefix } from '../../../../src/backends/service/switch/gateway-frames.ts';
 import { ipFrame, queryFrame } from '../../../fakes/ip-frames.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../../lab/build-command.ts';
 import { checkout } from '../../../lab/checkout.ts';
 import { callService } from '../../../lab/processes/lab-service.ts';
+import { readRefusalLog } from '../../../../src/backends/service-protocol/refusal-log.ts';
 
 /** Gives each name its own address. A slow lookup blocks its thread forever, on a pipe without a writer. */
 const resolver = `let count = 0;

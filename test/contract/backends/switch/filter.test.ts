@@ -3,11 +3,11 @@ import { setImmediate as turn } from 'node:timers/promises';
 import dns from 'dns-packet';
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Filter } from '../../../../src/backends/switch/filter.ts';
-import { NameTable } from '../../../../src/backends/switch/names.ts';
-import { readRefusalLog } from '../../../../src/backends/switch/refusal-log.ts';
+import { Filter } from '../../../../src/backends/service/switch/filter.ts';
+import { NameTable } from '../../../../src/backends/service/switch/names.ts';
 import { ipFrame, queryFrame } from '../../../fakes/ip-frames.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { readRefusalLog } from '../../../../src/backends/service-protocol/refusal-log.ts';
 
 const server = '198.51.100.1';
 

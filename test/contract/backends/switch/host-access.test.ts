@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import dns from 'dns-packet';
 import fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { LearningSwitch } from '../../../../src/backends/switch/learning-switch.ts';
-import { NameTable } from '../../../../src/backends/switch/names.ts';
-import { readRefusalLog } from '../../../../src/backends/switch/refusal-log.ts';
+import { LearningSwitch } from '../../../../src/backends/service/switch/learning-switch.ts';
+import { NameTable } from '../../../../src/backends/service/switch/names.ts';
 import { refusalLine } from '../../../../src/core/network/refusals.ts';
 import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { readRefusalLog } from '../../../../src/backends/service-protocol/refusal-log.ts';
 
 const [guestMac, gatewayMac] = ['020000000000', '52550a000204'];
 const [own, aliasSource, translatedSource] = ['10.10.10.10', '169.254.10.4', '169.254.10.2'];

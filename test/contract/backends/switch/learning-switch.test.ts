@@ -3,10 +3,10 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { LearningSwitch } from '../../../../src/backends/switch/learning-switch.ts';
-import { readRefusalLog } from '../../../../src/backends/switch/refusal-log.ts';
+import { LearningSwitch } from '../../../../src/backends/service/switch/learning-switch.ts';
 import { ipFrame } from '../../../fakes/ip-frames.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
+import { readRefusalLog } from '../../../../src/backends/service-protocol/refusal-log.ts';
 
 /** The first byte of an address. Odd values are group addresses. */
 const [macA, macB, macC, broadcast] = [2, 4, 6, 255];

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { protocolNumber } from '../../../../src/backends/service/protocol.ts';
+import { protocolNumber } from '../../../../src/backends/service-protocol/calls.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { openFakeLab } from '../../../crash/fake-lab.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';

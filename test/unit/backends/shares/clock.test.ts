@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { wantedLeadMs } from '../../../../src/backends/shares/watcher/clock.ts';
+import { wantedLeadMs } from '../../../../src/backends/service/watcher/clock.ts';
 
 const sample = (hostMs, uptimeMs, leadMs, errorMs = 5) => ({
   hostMs,
