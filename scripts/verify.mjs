@@ -8,6 +8,7 @@ import { coreSeconds, durationsFile, elapsedSeconds, formatSeconds, saveDuration
 import { parseOptions, usage, UsageError } from './verify/options.mjs';
 import { openResults, resultDirectory } from './verify/results.mjs';
 import { currentRevision, findEarlierRun } from './verify/revisions.mjs';
+import { seedOf } from './verify/seeds.mjs';
 import { selectSuites } from './verify/selection.mjs';
 import { runStaticChecks } from './verify/static-checks.mjs';
 import { openSystemPath } from './verify/system-path.mjs';
@@ -93,7 +94,7 @@ async function verify(options) {
 
 function updateDurations(options) {
   const { revision } = findEarlierRun(root, options.durationsFrom);
-  const results = openResults(resultDirectory(root, revision, 'release', env));
+  const results = openResults(resultDirectory(root, revision, 'release', seedOf(root, revision, 'release', env)));
   const count = saveDurations(selectSuites(options).suites, results);
   if (count === 0) throw new UsageError(`the commit ${revision} has no durations; run the release tier first`);
   print(`Updated ${count} records in ${durationsFile}.`);

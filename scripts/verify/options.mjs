@@ -12,7 +12,7 @@ export const usage = `Usage: npm run verify -- [OPTION...] [PATH...]
   --suite NAME[,NAME]   Run only these: ${suiteNames.join(', ')}
   --shard K/N           Run part K of N of the selected files; part 1 has the static checks
   --resume              Skip the files that have passed with this commit and these uncommitted changes
-  --resume-from COMMIT  Also skip the unchanged files that passed with an earlier commit
+  --resume-from COMMIT  Also skip the unchanged files that passed with an earlier commit, and keep its seed
   --save-durations COMMIT
                         Run nothing, and update scripts/verify/durations.json from that commit's release tier
   PATH                  Run only these test files or directories`;

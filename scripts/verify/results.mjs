@@ -7,8 +7,8 @@ export function revisionDirectory(checkout, revision) {
 }
 
 /** The tier, the seed, the user and the Node.js version each change what a test file proves. */
-export function resultDirectory(checkout, revision, tier, env) {
-  const conditions = `${tier}-seed${env.PADDOCK_TEST_SEED ?? 1}-uid${process.getuid()}-node${process.versions.node}`;
+export function resultDirectory(checkout, revision, tier, seed) {
+  const conditions = `${tier}-seed${seed}-uid${process.getuid()}-node${process.versions.node}`;
   return join(revisionDirectory(checkout, revision), conditions);
 }
 

@@ -6,6 +6,7 @@ import { run } from '../lib/run.mjs';
 import { formatSeconds, readDurations } from './durations.mjs';
 import { runQueue } from './queue.mjs';
 import { hasPassed, openResults, resultDirectory } from './results.mjs';
+import { inheritSeed, seedOf } from './seeds.mjs';
 import { tiers } from './tiers.mjs';
 import { weightOf } from './weights.mjs';
 
@@ -13,27 +14,34 @@ const vitest = join(root, 'node_modules', '.bin', 'vitest');
 
 /** Returns each suite with the counts and results of all its files, including those that passed in an earlier run. */
 export async function runTests(selected, context) {
+  const { checkout, revision, earlier, print } = context;
+  if (earlier !== null && selected.some(({ tier }) => tier === 'release'))
+    inheritSeed(checkout, revision, earlier.revision);
   const suites = selected.map((suite) => openSuite(suite, context));
+  for (const line of new Set(suites.map(({ tier, seed }) => `The ${tier} tier has PADDOCK_TEST_SEED=${seed}`)))
+    print(line);
   const durations = readDurations();
   const tasks = suites.flatMap((suite) => tasksOf(suite, durations));
   await runQueue(tasks, context, (task) => (task.suite.tier === 'quick' ? runVitest : runWithLog)(task, context));
   return suites.map((suite) => summarize(suite, context.signal.aborted));
 }
 
-/** Adds the suite's environment, its stored results and the files that are due. */
+/** Adds the suite's seed and environment, its stored results and the files that are due. */
 function openSuite(suite, { checkout, revision, resume, earlier, envOf }) {
   const { files, tier } = suite;
-  const env = { ...envOf(suite), ...tiers[tier].env };
-  const results = openResults(resultDirectory(checkout, revision, tier, env));
+  const given = envOf(suite);
+  const seed = seedOf(checkout, revision, tier, given);
+  const env = { ...given, ...tiers[tier].env, PADDOCK_TEST_SEED: seed };
+  const results = openResults(resultDirectory(checkout, revision, tier, seed));
   if (earlier !== null) {
-    const old = openResults(resultDirectory(checkout, earlier.revision, tier, env));
+    const old = openResults(resultDirectory(checkout, earlier.revision, tier, seed));
     for (const file of files.filter((file) => !earlier.changed.includes(file) && results.read(file) === null)) {
       const result = old.read(file);
       if (hasPassed(result)) results.write(file, { takenFrom: earlier.revision, ...result });
     }
   }
   const due = files.filter((file) => !resume || !hasPassed(results.read(file)));
-  return { stallMs: tiers[tier].stallMs, ...suite, env, results, due, unstarted: new Set(due) };
+  return { stallMs: tiers[tier].stallMs, ...suite, seed, env, results, due, unstarted: new Set(due) };
 }
 
 /** A task is one Vitest process. Short files share a process, which has a worker on every core. */
@@ -88,7 +96,7 @@ async function runVitest({ suite, name, files }, { checkout, signal, into, print
   if (files.every((file) => hasPassed(results.read(file)))) for (const file of files) results.remove(file);
 }
 
-function summarize({ name, files, due, unstarted, results }, isInterrupted) {
+function summarize({ name, tier, seed, files, due, unstarted, results }, isInterrupted) {
   const left = isInterrupted ? due.filter((file) => unstarted.has(file) || results.read(file) === null) : [];
   const ended = files.filter((file) => !left.includes(file));
   const notes = [];
@@ -105,16 +113,26 @@ function summarize({ name, files, due, unstarted, results }, isInterrupted) {
   };
   const skips = new Map();
   const otherCommits = new Set();
+  const failedFiles = [];
   for (const file of ended) {
     const { passed = 0, skipReasons = [], failures = ['did not finish'], takenFrom } = results.read(file) ?? {};
     summary.passed += passed;
     summary.skipped += skipReasons.length;
     for (const reason of skipReasons) skips.set(reason, (skips.get(reason) ?? 0) + 1);
     summary.failed += failures.length;
-    if (failures.length > 0) notes.push(`${file}: ${failures[0].split('\n')[0]}`);
+    if (failures.length > 0) {
+      notes.push(`${file}: ${failures[0].split('\n')[0]}`);
+      failedFiles.push(file);
+    }
     if (takenFrom !== undefined) otherCommits.add(takenFrom);
   }
+  if (failedFiles.length > 0) notes.push(`replay: ${replayCommand(tier, seed, failedFiles)}`);
   for (const [reason, count] of skips) notes.push(`${count} skipped: ${reason}`);
   if (otherCommits.size > 0) notes.push(`includes results of other commits: ${[...otherCommits].join(', ')}`);
   return summary;
+}
+
+function replayCommand(tier, seed, files) {
+  const args = tier === 'release' ? ['--release', ...files] : files;
+  return `PADDOCK_TEST_SEED=${seed} npm run verify -- ${args.join(' ')}`;
 }

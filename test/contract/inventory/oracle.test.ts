@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { readInventories } from '../../../src/convert/inventory/sources.ts';
 import { inspectPath, listNames } from '../../../src/host/files/ruby.ts';
 import { seededRandom } from '../../crash/random.ts';
-import { isRelease } from '../../setup/sampling.ts';
+import { isRelease, seed } from '../../setup/sampling.ts';
 import { translate } from './convert.ts';
 
 const hosts = [
@@ -62,7 +62,7 @@ function randomInventory(random) {
 }
 
 function draw(count) {
-  const random = seededRandom(Number(process.env.PADDOCK_TEST_SEED ?? 1));
+  const random = seededRandom(seed);
   const cases = Array.from({ length: count }, () => {
     const text = randomInventory(random);
     const { root, ok, value } = translate({ 'hosts.ini': text }, { from: 'hosts.ini' });

@@ -35,24 +35,25 @@ function project(sources) {
   );
   write('.gitignore', 'log\n.cache\nnode_modules\n');
   for (const [name, source] of Object.entries(sources)) writeTest(name, source);
-  const commit = 'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm Test';
-  execFileSync('sh', ['-c', commit], { cwd: checkout });
+  const script = 'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm Test';
+  const commit = () => execFileSync('sh', ['-c', script], { cwd: checkout });
+  commit();
   const files = Object.keys(sources).map((name) => `${name}.test.mjs`);
-  const resume = async ({ tier = 'quick', earlier = null, interrupts = false, ...more } = {}) => {
+  const resume = async ({ tier = 'quick', earlier = null, interrupts = false, env = {}, ...more } = {}) => {
     write('log', '');
     const lines = [];
     const interruption = new AbortController();
     const print = (line) => {
       lines.push(line);
-      if (interrupts) interruption.abort();
+      if (interrupts && line.startsWith('ok')) interruption.abort();
     };
-    const envOf = () => ({ PATH: process.env.PATH, NO_COLOR: '1' });
+    const envOf = () => ({ PATH: process.env.PATH, NO_COLOR: '1', ...env });
     const context = { checkout, envOf, print, revision: currentRevision(checkout), into: 'ignore', cores: 2 };
     const suite = { name: 'all', files, tier, hasLongFiles: tier === 'release', ...more };
     const [counts] = await runTests([suite], { ...context, resume: true, earlier, signal: interruption.signal });
     return { ...counts, lines, ran: readFileSync(join(checkout, 'log'), 'utf8').split(' ').filter(Boolean).sort() };
   };
-  return { checkout, writeTest, resume };
+  return { checkout, writeTest, commit, resume };
 }
 
 const passes = "test('works', () => {});";
@@ -68,7 +69,7 @@ releaseTest('a resumed suite repeats every kind of failure, and no passed file',
   const { checkout, resume } = project({ good: passes, ...failing });
   const first = await resume();
   expect(first).toMatchObject({ failed: 5, ran: expect.arrayContaining(['good']) });
-  const results = openResults(resultDirectory(checkout, currentRevision(checkout), 'quick', {}));
+  const results = openResults(resultDirectory(checkout, currentRevision(checkout), 'quick', '1'));
   expect(results.read('differs.test.mjs').errors).toEqual([expect.stringMatching(/differs\.test\.mjs.*"stopped"/su)]);
   expect(results.read('hook.test.mjs').errors).toEqual([expect.stringContaining('cleanup')]);
   expect(await resume()).toMatchObject({ passed: first.passed, failed: 5, ran: Object.keys(failing).sort() });
@@ -85,6 +86,29 @@ releaseTest('a result counts for another revision only on request, and never for
   expect(await resume()).toMatchObject({ passed: 4, ran: ['edited', 'same'] });
 });
 
+const logsSeed = "fs.appendFileSync('log', `${process.env.PADDOCK_TEST_SEED} `);";
+
+releaseTest('a failure of the release tier is replayed with its seed, also by the commits that resume it', async () => {
+  const { checkout, writeTest, commit, resume } = project({ good: passes, bad: logsSeed });
+  const tier = 'release';
+  const seed = String(Number.parseInt(currentRevision(checkout).slice(0, 5), 16));
+  expect(await resume({ tier })).toMatchObject({
+    ran: [seed, 'bad', 'good'],
+    lines: expect.arrayContaining([`The release tier has PADDOCK_TEST_SEED=${seed}`]),
+    notes: expect.arrayContaining([`replay: PADDOCK_TEST_SEED=${seed} npm run verify -- --release bad.test.mjs`]),
+  });
+  const resumeAfterCommit = (source) => {
+    writeTest('bad', source);
+    commit();
+    return resume({ tier, earlier: findEarlierRun(checkout, 'HEAD~1') });
+  };
+  expect(await resumeAfterCommit(`${logsSeed};`)).toMatchObject({ failed: 1, ran: [seed, 'bad'] });
+  expect(await resume({ tier })).toMatchObject({ failed: 1, ran: [seed, 'bad'] });
+  expect(await resumeAfterCommit(logsSeed + passes)).toMatchObject({ failed: 0, ran: [seed, 'bad'] });
+  const other = String(2 ** 20);
+  expect(await resume({ tier, env: { PADDOCK_TEST_SEED: other } })).toMatchObject({ ran: [other, 'bad', 'good'] });
+});
+
 releaseTest('the summary says why tests were skipped, and a skip without a reason fails', async () => {
   const options = JSON.stringify({ tags: ['optional'], ...needs('KVM', false) });
   const { resume } = project({
@@ -95,13 +119,18 @@ releaseTest('the summary says why tests were skipped, and a skip without a reaso
   expect(await resume()).toMatchObject({
     skipped: 3,
     failed: 1,
-    notes: ['silent.test.mjs: skipped without a reason: boots', '2 skipped: needs KVM', '1 skipped: needs IPv6'],
+    notes: [
+      'silent.test.mjs: skipped without a reason: boots',
+      'replay: PADDOCK_TEST_SEED=1 npm run verify -- silent.test.mjs',
+      '2 skipped: needs KVM',
+      '1 skipped: needs IPv6',
+    ],
   });
 });
 
 releaseTest('the release tier prints one line for each file, and keeps the output of a failure', async () => {
   const { checkout, resume } = project({ good: passes, bad: "console.log('evidence'); throw new Error('broken');" });
-  const lines = (await resume({ tier: 'release' })).lines.sort();
+  const lines = (await resume({ tier: 'release' })).lines.slice(1).sort();
   expect(lines).toEqual([expect.stringMatching(/^FAILED bad/u), expect.stringMatching(/^ok +good/u)]);
   expect(readFileSync(join(checkout, lines[0].split(' ').at(-1)), 'utf8')).toMatch(/^evidence$.*Error: broken/msu);
 });
@@ -124,7 +153,7 @@ test('a run in which no test finishes is ended, and fails', async () => {
   const { resume } = project({ hanging: "test('waits', () => new Promise(() => {}), 600_000);" });
   expect(await resume({ stallMs: 500 })).toMatchObject({
     failed: 1,
-    lines: [expect.stringMatching(/^Ended test\/all/u)],
+    lines: ['The quick tier has PADDOCK_TEST_SEED=1', expect.stringMatching(/^Ended test\/all/u)],
   });
 });
 
