@@ -1,9 +1,10 @@
 // Reads the request of a command from its line, and performs the operation or runs the command's own code.
 import { type Failure, ok, type Result, usageError } from '../core/errors/result.ts';
+import { noServer } from '../lab/selection/selection.ts';
 import type { OperationName } from '../operations/call.ts';
-import { type Field, Problem } from '../operations/define.ts';
+import { type Field, type LineFacts, Problem } from '../operations/define.ts';
 import { perform } from '../operations/perform.ts';
-import { type CallName, type Family, isCallName, type OptionName, specs } from '../operations/specs.ts';
+import { type CallName, type Family, findProblem, isCallName, type OptionName, specs } from '../operations/specs.ts';
 import { failedOutcome } from '../ui/outcomes.ts';
 import type { Command, CommandOutcome, HandWritten, Invocation } from './command.ts';
 import { resolvePath } from './options.ts';
@@ -16,7 +17,6 @@ const handWritten: Partial<Record<Family, () => Promise<{ readonly commands: Han
   inspect: () => import('./commands/inspect.ts'),
   labs: () => import('./commands/labs.ts'),
   network: () => import('./commands/network.ts'),
-  nodes: () => import('./commands/nodes.ts'),
   snapshot: () => import('./commands/snapshot.ts'),
 };
 
@@ -38,7 +38,7 @@ export function callName({ name, fields }: Command, { options }: Pick<Invocation
   return selected.find(isCallName) ?? name;
 }
 
-function readRequest({ name, fields, check }: Command, invocation: Invocation): Result<object> {
+function readRequest({ name, fields }: Command, invocation: Invocation): Result<object> {
   const positions = Object.keys(specs[name].arguments ?? {});
   const request: Record<string, unknown> = {};
   for (const [key, field] of Object.entries(fields)) {
@@ -51,8 +51,18 @@ function readRequest({ name, fields, check }: Command, invocation: Invocation): 
     if (!resolved.ok) return resolved;
     request[key] = resolved.value;
   }
-  const problem = check?.(request) ?? false;
-  return problem === false ? ok(request) : usageError(problem);
+  const problem = findProblem(name, request, lineFacts(invocation));
+  return problem === null ? ok(request) : usageError(problem);
+}
+
+function lineFacts({ global: { format, lab, home, remote = noServer }, environment }: Invocation): LineFacts {
+  const given = { '--lab': lab !== undefined, '--home': home !== null, '--remote': remote !== noServer };
+  const [labOption] = Object.entries(given).find(([, isGiven]) => isGiven) ?? [];
+  return {
+    format: format === 'text' ? undefined : format,
+    labOption,
+    printsToTerminal: environment.streams.stdout.isTTY,
+  };
 }
 
 function readArgument({ repeats }: Field, rest: readonly string[]): string | readonly string[] | undefined {

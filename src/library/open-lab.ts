@@ -6,9 +6,9 @@ import type { OperationName, RequestOf, ResultOf } from '../operations/call.ts';
 import type { planJson } from '../ui/plan.ts';
 import { type ArgumentName, checked, checkOptions, namedArguments, requiredFields } from './arguments.ts';
 import { localError } from './error.ts';
+import type * as Public from './public-api.ts';
 import { type Call, openSession, type Session } from './session.ts';
 import { callWorker } from './worker-client.ts';
-import type * as Public from './public-api.ts';
 
 export { PaddockError } from './error.ts';
 
@@ -63,7 +63,7 @@ function labMethods(session: Session): Public.Lab {
     status: method(session, 'status'),
     changes: method(session, 'changes'),
     up: method(session, 'up'),
-    resize: method(session, 'resize'),
+    resize: async (options) => run(session, 'resize', options, { all: options?.nodes === undefined }),
     reload: method(session, 'reload'),
     recreate: method(session, 'recreate'),
     provision: method(session, 'provision'),

@@ -188,6 +188,18 @@ export const stoppingChange = { ...nodeChange, history: { ...recorded, stopsVms:
 export const discardingChange = { ...stoppingChange, discards: true } as const;
 export const upload = { direction: 'upload', field: 'file' } as const;
 
+/** The facts of a command line that belong to no command. A call of the library has none of them. */
+export interface LineFacts {
+  /** Absent for text. */
+  readonly format?: 'json' | 'yaml' | undefined;
+  /** The first of `--lab`, `--home` and `--remote SERVER` that the line has. */
+  readonly labOption?: string | undefined;
+  readonly printsToTerminal?: boolean | undefined;
+}
+
+/** Returns the problem of a request whose values are valid only by themselves. Each rule has one problem. */
+export type Rule<Request> = (request: Request, line: LineFacts) => string | false;
+
 /** It may add the traits on which no type depends. */
 interface Definition<Arguments extends Fields, Options extends Fields>
   extends Partial<Omit<Traits, 'changes' | 'runsOn' | 'history'>> {
@@ -199,8 +211,8 @@ interface Definition<Arguments extends Fields, Options extends Fields>
   readonly group?: string;
   readonly arguments?: Arguments;
   readonly options?: Options;
-  /** Returns the problem of a request whose values are valid only by themselves. */
-  readonly check?: (request: Values<Arguments & Options>) => string | false;
+  /** The CLI and the library refuse a request with the problem of the first rule that it breaks. */
+  readonly rules?: readonly Rule<Values<Arguments & Options>>[];
   /** Valid command lines, shown in the help. */
   readonly examples?: readonly string[];
   /** Shows the live progress view if the terminal supports it. */

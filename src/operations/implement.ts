@@ -4,7 +4,15 @@ import type { OperationReport } from '../core/report/reports.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../lab/context.ts';
 import type { LabPorts } from '../lab/environment.ts';
 import { selectNode, selectNodes } from '../lab/node-selection.ts';
-import { type CallName, completeRequest, type InputOf, type LabRequest, type OptionsOf, specs } from './specs.ts';
+import {
+  type CallName,
+  completeRequest,
+  findProblem,
+  type InputOf,
+  type LabRequest,
+  type OptionsOf,
+  specs,
+} from './specs.ts';
 
 /** The result of an operation that runs transitions. */
 export interface ChangeResult {
@@ -66,7 +74,7 @@ function implement(
   adapt: (name: CallName, work: never) => (request: Request, context: OperationContext) => Promise<Result<unknown>>,
 ): never {
   const entries = (Object.entries(table) as [CallName, never][]).map(([name, work]) => {
-    const { check, fields } = specs[name];
+    const { fields } = specs[name];
     const run = async (input: never, context: OperationContext): Promise<Result<unknown>> => {
       const request: Record<string, unknown> = completeRequest(name, input);
       if (fields['dryRun']?.selects === 'preview') {
@@ -75,8 +83,8 @@ function implement(
         // A preview fails with the same suggestions as its operation.
         delete request['dryRun'];
       }
-      const problem = check?.(request) ?? false;
-      return problem === false ? adapt(name, work)(request, context) : usageError(problem);
+      const problem = findProblem(name, request);
+      return problem === null ? adapt(name, work)(request, context) : usageError(problem);
     };
     return [name, run];
   });

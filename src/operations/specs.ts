@@ -2,7 +2,7 @@
 import { accessSpecs } from './access/spec.ts';
 import { applySpecs } from './apply/spec.ts';
 import { copySpecs } from './copies/spec.ts';
-import type { Fields, NoFields, Spec, Traits, Values } from './define.ts';
+import type { Fields, LineFacts, NoFields, Spec, Traits, Values } from './define.ts';
 import { diskSpecs } from './disk/spec.ts';
 import { faultSpecs } from './fault/spec.ts';
 import { hostSpecs } from './host/spec.ts';
@@ -119,4 +119,13 @@ export function historyOf(name: NameWith<{ history: object }>): NonNullable<Trai
 export function completeRequest<Name extends CallName>(name: Name, input: InputOf<Name>): OptionsOf<Name> {
   const fields = Object.entries(specs[name].fields);
   return Object.fromEntries(fields.map(([key, { initial }]) => [key, Reflect.get(input, key) ?? initial])) as never;
+}
+
+/** Returns the problem of the first rule that a complete request breaks, or null. */
+export function findProblem(name: CallName, request: Values<Fields>, line: LineFacts = {}): string | null {
+  for (const rule of specs[name].rules ?? []) {
+    const problem = rule(request, line);
+    if (problem !== false) return problem;
+  }
+  return null;
 }

@@ -1,4 +1,4 @@
-import { ok, type Result, usageError } from '../../core/errors/result.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import { perform } from '../../operations/perform.ts';
 import type { OptionsOf } from '../../operations/specs.ts';
 import { type HandWritten, hasTerminal, type Invocation } from '../command.ts';
@@ -10,13 +10,6 @@ export const commands: HandWritten = {
     return fromLab.ok ? perform('up', { ...request, fromLab: fromLab.value }, invocation) : fromLab;
   },
   provision: async (request, invocation) => (await import('../provision.ts')).provision(request, invocation),
-  resize(request, invocation) {
-    const hasNames = request.nodes !== null;
-    if (request.all && hasNames) return usageError('resize takes node names or --all, not both');
-    if (!request.all && !hasNames)
-      return usageError('specify the nodes to resize, for example: paddock resize node-1, or: paddock resize --all');
-    return perform('resize', request, invocation);
-  },
 };
 
 /** Without `--from`, a new checkout on a terminal may choose the lab of another checkout. */
@@ -24,7 +17,6 @@ async function chooseSource(
   { fromLab, cache, yes, expectPlan }: OptionsOf<'up'>,
   invocation: Invocation,
 ): Promise<Result<string | null>> {
-  if (fromLab !== null && cache === true) return usageError('up takes --from or --cache, not both');
   const isScripted = !hasTerminal(invocation) || yes || expectPlan !== null;
   if (fromLab !== null || isScripted || cache !== undefined) return ok(fromLab);
   return (await import('../offers.ts')).offerCopy(invocation);

@@ -1,5 +1,5 @@
 // `logs`: prints or follows the logs of a lab and its nodes.
-import { type Failed, ok, usageError } from '../../core/errors/result.ts';
+import { type Failed, ok } from '../../core/errors/result.ts';
 import type { LogAddition } from '../../lab/context.ts';
 import { operations } from '../../operations/call.ts';
 import type { OptionsOf } from '../../operations/specs.ts';
@@ -10,7 +10,6 @@ import type { CommandResult, HandWritten, Invocation } from '../command.ts';
 export const commands: HandWritten = {
   logs(request, invocation) {
     if (!request.follow) return readLog(request, invocation);
-    if (invocation.global.format !== 'text') return usageError('--follow cannot be used with --json or --yaml');
     return followLog(request, invocation);
   },
 };

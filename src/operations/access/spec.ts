@@ -136,11 +136,13 @@ export const accessSpecs = {
         doc: 'Applies if the port names no protocol.',
       },
     },
-    check(request) {
-      const { guestPort } = readGuestPort(request.guestPort, request.protocol);
-      if (request.guestPort === null || (guestPort >= 1 && guestPort <= 65_535)) return false;
-      return `invalid guest port ${JSON.stringify(request.guestPort)}; expected a port from 1 to 65535, such as 5432 or 5353/udp`;
-    },
+    rules: [
+      ({ guestPort: given, protocol }) => {
+        const { guestPort } = readGuestPort(given, protocol);
+        if (given === null || (guestPort >= 1 && guestPort <= 65_535)) return false;
+        return `invalid guest port ${JSON.stringify(given)}; expected a port from 1 to 65535, such as 5432 or 5353/udp`;
+      },
+    ],
     examples: ['paddock port 8080', 'paddock port db 5432', 'paddock port db 5353/udp', 'paddock port db --json'],
   }),
   tunnel: defineOperation(sharedQuery, {
@@ -173,10 +175,11 @@ export const accessSpecs = {
       remove: flag('Remove the Include line'),
       config: text('path', 'File to edit (default: ~/.ssh/config)', { isPath: true }),
     },
-    check({ install, remove, config }) {
-      if (install && remove) return '--install cannot be used with --remove';
-      return config !== null && !install && !remove && '--config requires --install or --remove';
-    },
+    rules: [
+      ({ install, remove }) => install && remove && '--install cannot be used with --remove',
+      ({ install, remove, config }) =>
+        config !== null && !install && !remove && '--config requires --install or --remove',
+    ],
     examples: ['paddock ssh-config', 'paddock ssh-config --install'],
   }),
   inventory: defineOperation(sharedQuery, {

@@ -162,10 +162,13 @@ export const applySpecs = {
       parallel,
       ignoresProtection,
     },
-    check: (request) =>
-      request.resetCorruptDisks &&
-      !request.wait &&
-      '--reset-corrupt-disks checks the disks in the guest, so it cannot be used with --no-wait',
+    rules: [
+      ({ resetCorruptDisks, wait }) =>
+        resetCorruptDisks &&
+        !wait &&
+        '--reset-corrupt-disks checks the disks in the guest, so it cannot be used with --no-wait',
+      ({ fromLab, cache }) => fromLab !== null && cache === true && 'up takes --from or --cache, not both',
+    ],
     examples: [
       'paddock up',
       'paddock up node-1',
@@ -204,14 +207,17 @@ export const applySpecs = {
       /** The playbook of `step` may use the terminal of this process. */
       terminal: internal(false),
     },
-    check({ args, step, markDone, script, timeout, sudo }) {
-      if (script !== null) return (step !== null || markDone) && 'provision takes --script or --step, not both';
-      if (sudo || timeout !== null)
-        return '--sudo and --timeout need --script FILE; a step has its own sudo and timeout';
-      if (args.length > 0 && (step === null || markDone))
-        return "Ansible's arguments need --step NAME, without --mark-done";
-      return markDone && step === null && 'name the step to mark as done';
-    },
+    rules: [
+      ({ script, step, markDone }) =>
+        script !== null && (step !== null || markDone) && 'provision takes --script or --step, not both',
+      ({ script, sudo, timeout }) =>
+        script === null &&
+        (sudo || timeout !== null) &&
+        '--sudo and --timeout need --script FILE; a step has its own sudo and timeout',
+      ({ args, step, markDone }) =>
+        args.length > 0 && (step === null || markDone) && "Ansible's arguments need --step NAME, without --mark-done",
+      ({ step, markDone }) => markDone && step === null && 'name the step to mark as done',
+    ],
     examples: [
       'paddock provision',
       'paddock provision --step config standby',
@@ -263,6 +269,13 @@ export const applySpecs = {
       parallel,
       ignoresProtection,
     },
+    rules: [
+      ({ all, nodes }) => all && nodes !== null && 'resize takes node names or --all, not both',
+      ({ all, nodes }) =>
+        !all &&
+        nodes === null &&
+        'specify the nodes to resize, for example: paddock resize node-1, or: paddock resize --all',
+    ],
     examples: ['paddock resize node-1', 'paddock resize --all', 'paddock resize --restart node-1'],
     showsProgress: true,
   }),
@@ -288,10 +301,12 @@ export const applySpecs = {
       parallel,
       ignoresProtection,
     },
-    check: (request) =>
-      request.deletePersistent &&
-      !request.wait &&
-      '--delete-persistent deletes the disks once the new guests are ready, so it cannot be used with --no-wait',
+    rules: [
+      ({ deletePersistent, wait }) =>
+        deletePersistent &&
+        !wait &&
+        '--delete-persistent deletes the disks once the new guests are ready, so it cannot be used with --no-wait',
+    ],
     examples: [
       'paddock recreate node-2',
       'paddock recreate --dry-run',

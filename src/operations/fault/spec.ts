@@ -19,13 +19,13 @@ export const faultSpecs = {
           /^\d+$/u.test(count) ? Number(count) : new Problem(`--iops ${count}: expected a whole number, such as 20`),
       ),
     },
-    check({ stall, errors, iops }) {
-      if ([stall, errors, iops !== null].filter(Boolean).length !== 1)
-        return 'a disk fault needs exactly one of --stall, --errors and --iops';
-      return (
-        iops !== null && (iops < 1 || iops > maxIops) && `--iops ${iops}: expected a whole number from 1 to ${maxIops}`
-      );
-    },
+    rules: [
+      ({ stall, errors, iops }) =>
+        [stall, errors, iops !== null].filter(Boolean).length !== 1 &&
+        'a disk fault needs exactly one of --stall, --errors and --iops',
+      ({ iops }) =>
+        iops !== null && (iops < 1 || iops > maxIops) && `--iops ${iops}: expected a whole number from 1 to ${maxIops}`,
+    ],
     examples: ['paddock fault disk node-1 /data --stall', 'paddock fault disk node-1 / --iops 20'],
   }),
   'fault pause': defineOperation(labChange, {

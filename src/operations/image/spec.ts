@@ -101,7 +101,7 @@ export const imageSpecs = {
       templates: flag('Delete only templates and checkpoints'),
       force,
     },
-    check: ({ all, templates }) => all && templates && 'image prune takes --all or --templates, not both',
+    rules: [({ all, templates }) => all && templates && 'image prune takes --all or --templates, not both'],
     examples: ['paddock image prune --dry-run', 'paddock image prune --templates', 'paddock image prune --all'],
   }),
   update: defineOperation(hostChange, {

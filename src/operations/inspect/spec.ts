@@ -37,7 +37,7 @@ export const inspectSpecs = {
       check: flag('Also log in to each running node, correct its clock and name its failed units'),
       exitCode: cliOnly(flag('With --check, exit with status 10 unless all are healthy')),
     },
-    check: ({ check, exitCode }) => exitCode && !check && '--exit-code requires --check',
+    rules: [({ check, exitCode }) => exitCode && !check && '--exit-code requires --check'],
     examples: ['paddock status', 'paddock status --check', 'paddock status meta --json'],
   }),
   // Its records are no part of the state.
@@ -59,12 +59,14 @@ export const inspectSpecs = {
       }),
       exitCode: cliOnly(flag('Exit with status 10 unless all nodes are unchanged')),
     },
-    check({ save, until }) {
-      if (save === null) return false;
-      if (until !== null) return '--save records the running guests, so it cannot be used with --until';
-      if (recordNamePattern.test(save)) return false;
-      return `invalid record name ${JSON.stringify(save)}. Use up to 64 letters, digits and underscores, with . + or - between them`;
-    },
+    rules: [
+      ({ save, until }) =>
+        save !== null && until !== null && '--save records the running guests, so it cannot be used with --until',
+      ({ save }) =>
+        save !== null &&
+        !recordNamePattern.test(save) &&
+        `invalid record name ${JSON.stringify(save)}. Use up to 64 letters, digits and underscores, with . + or - between them`,
+    ],
     examples: [
       'paddock changes --save before',
       'paddock changes --patch web',
@@ -105,6 +107,9 @@ export const inspectSpecs = {
       ),
       follow: flag('Print new lines until interrupted', { short: 'f' }),
     },
+    rules: [
+      ({ follow }, { format }) => follow && format !== undefined && '--follow cannot be used with --json or --yaml',
+    ],
     examples: [
       'paddock logs',
       'paddock logs meta --follow',
@@ -134,10 +139,10 @@ export const inspectSpecs = {
       yes,
       accept: flag('Confirm that unverifiable steps left nothing behind'),
     },
-    check(request) {
-      if (request.nodes !== null && !request.accept) return 'node names can only be used with --accept';
-      return request.adopt && request.accept && '--adopt cannot be used with --accept';
-    },
+    rules: [
+      ({ nodes, accept }) => nodes !== null && !accept && 'node names can only be used with --accept',
+      ({ adopt, accept }) => adopt && accept && '--adopt cannot be used with --accept',
+    ],
     examples: [
       'paddock recover --dry-run',
       'paddock recover',

@@ -34,6 +34,10 @@ const loss = text('percent', 'Share of packets to drop, such as 5%', {
 const withoutLab = { ...clientChange, lab: 'optional' } as const;
 const faultChange = { ...labChange, lab: 'optional' } as const;
 
+export function isStdout(file: string | null): file is '-' | '/dev/stdout' {
+  return file === '-' || file === '/dev/stdout';
+}
+
 export const networkSpecs = {
   'network status': defineOperation(query, {
     lab: 'optional',
@@ -74,10 +78,12 @@ export const networkSpecs = {
       network,
       linkDown: flag("Also take the carrier of the nodes' NICs down"),
     },
-    check({ from, oneWay, linkDown }) {
-      if (oneWay && from.length === 0) return '--one-way needs --from; for every other node, use --from all';
-      return linkDown && from.length > 0 && '--link-down disconnects every peer; omit either it or --from';
-    },
+    rules: [
+      ({ oneWay, from }) =>
+        oneWay && from.length === 0 && '--one-way needs --from; for every other node, use --from all',
+      ({ linkDown, from }) =>
+        linkDown && from.length > 0 && '--link-down disconnects every peer; omit either it or --from',
+    ],
     examples: [
       'paddock network partition node-1 node-2',
       'paddock network partition node-1 --from meta --one-way',
@@ -110,6 +116,15 @@ export const networkSpecs = {
     details: 'Runs until you press Ctrl-C. If the reader is too slow, frames are left out and counted.',
     arguments: { node: optionalNode('Only the frames that this node sends and receives') },
     options: { write: text('file', 'File to write or replace, or - for stdout (required)', { short: 'w' }), network },
+    rules: [
+      ({ write }) => write === null && '-w is required: name the file to write, or - for stdout',
+      ({ write }, { printsToTerminal }) =>
+        isStdout(write) &&
+        printsToTerminal === true &&
+        `-w ${write}: stdout is a terminal. Pipe it to a program such as wireshark -k -i -, or name a file`,
+      ({ write }, { format }) =>
+        isStdout(write) && format !== undefined && `-w ${write} cannot be used with --${format}`,
+    ],
     examples: ['paddock network capture -w lab.pcap', 'paddock network capture node-1 --network dmz -w -'],
   }),
 };

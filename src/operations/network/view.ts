@@ -2,6 +2,7 @@ import { faultLines, networkStatusOutput } from '../../ui/network.ts';
 import { success } from '../../ui/outcomes.ts';
 import type { ResultOf } from '../call.ts';
 import { type Views, withText } from '../render.ts';
+import { isStdout } from './spec.ts';
 
 const faultsView = withText(({ faults }: ResultOf<'network heal'>) =>
   faults.length === 0 ? 'no fault remains on the network' : faultLines(faults).join('\n'),
@@ -12,4 +13,10 @@ export const views: Views = {
   'network partition': faultsView,
   'network delay': faultsView,
   'network heal': faultsView,
+  'network capture'(captured, { write: file }) {
+    const { frames, dropped } = captured;
+    const cause = dropped === 0 ? '' : ' because the reader was too slow';
+    const summary = `${frames} ${frames === 1 ? 'frame' : 'frames'} captured, ${dropped} dropped${cause}`;
+    return success({ json: { file, ...captured }, text: isStdout(file) ? summary : `${String(file)}: ${summary}` });
+  },
 };

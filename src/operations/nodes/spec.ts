@@ -36,6 +36,10 @@ const deletionOptions = {
   ignoresProtection,
 };
 
+function selectsOwnLabs(command: string, conflict: string): string {
+  return `${command} selects its own labs on this machine; omit ${conflict}`;
+}
+
 export const nodeSpecs = {
   start: defineOperation(nodeChange, {
     summary: 'Start stopped nodes without reading the manifest',
@@ -52,6 +56,11 @@ export const nodeSpecs = {
       dryRun: previewOf('Show which nodes would stop, and what they would lose'),
       parallel,
     },
+    rules: [
+      ({ allLabs, nodes }) => allLabs && nodes !== null && selectsOwnLabs('stop --all-labs', 'node names'),
+      ({ allLabs }, { labOption }) =>
+        allLabs && labOption !== undefined && selectsOwnLabs('stop --all-labs', labOption),
+    ],
     examples: ['paddock stop', 'paddock stop --force node-1', 'paddock stop --all-labs'],
     showsProgress: true,
   }),
@@ -78,10 +87,10 @@ export const nodeSpecs = {
       wait,
       parallel,
     },
-    check: (request) =>
-      request.setClock &&
-      (request.keepClock || !request.wait) &&
-      `${request.keepClock ? '--keep-clock' : '--no-wait'} cannot be used with --set-clock`,
+    rules: [
+      ({ setClock, keepClock }) => setClock && keepClock && '--keep-clock cannot be used with --set-clock',
+      ({ setClock, wait }) => setClock && !wait && '--no-wait cannot be used with --set-clock',
+    ],
     examples: ['paddock resume', 'paddock resume node-1 --keep-clock', 'paddock resume --set-clock'],
     showsProgress: true,
   }),
@@ -97,10 +106,11 @@ export const nodeSpecs = {
       purge: cliOnly(flag('Same as paddock purge', { selects: 'purge' })),
       ...deletionOptions,
     },
-    check: (request) =>
-      request.nodes !== null &&
-      (request.purge || request.deletePersistent) &&
-      `${request.purge ? '--purge' : '--delete-persistent'} applies to the whole lab; omit the node names`,
+    rules: [
+      ({ nodes, purge }) => nodes !== null && purge && '--purge applies to the whole lab; omit the node names',
+      ({ nodes, deletePersistent }) =>
+        nodes !== null && deletePersistent && '--delete-persistent applies to the whole lab; omit the node names',
+    ],
     examples: ['paddock destroy node-3', 'paddock destroy --yes', 'paddock destroy --dry-run --json'],
     showsProgress: true,
   }),
@@ -114,6 +124,13 @@ export const nodeSpecs = {
       missing: cliOnly(flag('Delete the labs of removed Git worktrees', { selects: 'purge --missing' })),
       ...deletionOptions,
     },
+    rules: [
+      ({ missing }, { labOption }) =>
+        missing && labOption !== undefined && selectsOwnLabs('purge --missing', labOption),
+      ({ missing, expectPlan }) => missing && expectPlan !== null && selectsOwnLabs('purge --missing', '--expect-plan'),
+      ({ missing, ignoreManifest }) =>
+        missing && ignoreManifest && selectsOwnLabs('purge --missing', '--ignore-manifest'),
+    ],
     examples: ['paddock purge', 'paddock purge --dry-run', 'paddock purge --missing'],
     showsProgress: true,
   }),
