@@ -55,19 +55,31 @@ export function spread(current: readonly number[], other: readonly number[]): nu
   return Math.max(meanWidth, untilApart, minimumSpread * median(other));
 }
 
-/**
- * The figure to which the goal applies. Each sample is divided by the baseline of its round, which cancels out changes
- * in machine load, or by the median of a baseline that did not run in every round.
- */
-export function resultOf({ values, baseline }: Samples): number {
-  if (baseline === undefined) return median(values);
-  if (baseline.length !== values.length) return median(values) / median(baseline);
-  return median(values.map((value, round) => value / baseline[round]));
+export type GoalVerdict = 'met' | 'within the spread' | 'too few samples' | 'missed';
+
+/** Judges a goal as if it were another build whose rounds vary as much. Returns null for a row that cannot have a verdict. */
+export function judgeGoal(row: Row, samples: Samples): GoalVerdict | null {
+  if (row.target === undefined || !isValid(samples)) return null;
+  const results = resultsOfRounds(samples);
+  const excess = median(results) - row.target.goal;
+  if (isHigherBetter(row) ? excess >= 0 : excess <= 0) return 'met';
+  if (results.length < minimumSamples) return 'too few samples';
+  const atGoal = results.map((result) => result - excess);
+  return Math.abs(excess) <= spread(results, atGoal) ? 'within the spread' : 'missed';
 }
 
-export function meetsGoal(row: Row, result: number): boolean {
-  if (row.target === undefined) return true;
-  return isHigherBetter(row) ? result >= row.target.goal : result <= row.target.goal;
+/** The figure to which the goal applies. */
+export function resultOf(samples: Samples): number {
+  return median(resultsOfRounds(samples));
+}
+
+/**
+ * Each sample is divided by the baseline of its round, which cancels out changes in machine load, or by the median of a
+ * baseline that did not run in every round.
+ */
+function resultsOfRounds({ values, baseline }: Samples): readonly number[] {
+  if (baseline === undefined) return values;
+  return values.map((value, round) => value / (baseline.length === values.length ? baseline[round] : median(baseline)));
 }
 
 export function isHigherBetter(row: Row): boolean {

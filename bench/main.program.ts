@@ -1,4 +1,4 @@
-// Exits with 1 if a row or a measurement fails, with 2 for a usage error, and with 130 if it is interrupted.
+// Exits with 1 if a row, a goal or a measurement fails, with 2 for a usage error, and with 130 if it is interrupted.
 import { dirname, join, resolve } from 'node:path';
 import { buildCommand } from '../test/lab/build-command.ts';
 import { buildCommit } from '../test/lab/releases/build-release.ts';

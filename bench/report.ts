@@ -1,10 +1,11 @@
 // Turns the samples of a row into its verdict and its text.
 import {
+  type GoalVerdict,
   isFailure,
   isHigherBetter,
   judge,
+  judgeGoal,
   median,
-  meetsGoal,
   minimumSamples,
   resultOf,
   type Row,
@@ -18,6 +19,13 @@ interface BuildSamples extends Samples {
   readonly name: string;
 }
 
+const goalWords: Record<GoalVerdict, string> = {
+  met: 'met',
+  'within the spread': 'missed within the spread',
+  'too few samples': `missed, but not judged (fewer than ${minimumSamples} samples)`,
+  missed: 'MISSED',
+};
+
 /** `subjects` starts with this build. Returns null for an optional row without samples. */
 export function reportRow(declared: Row, subjects: readonly Subject[]) {
   const lacksBaseline = declared.baselineCommit !== undefined && declared.baselineCommit !== subjects[1]?.build.commit;
@@ -27,22 +35,24 @@ export function reportRow(declared: Row, subjects: readonly Subject[]) {
     .filter(({ values }) => !row.isOptional || values.length > 0);
   if (builds.length === 0) return null;
   const verdict = judge(row, builds[0], builds[1]);
-  const missesGoal = !meetsGoal(row, resultOf(builds[0]));
+  const goal = reportGoal(row, builds[0]);
   if (row.isDetail) {
     const figures = builds.map(({ name, values }) => `${name}: ${quantity(row, median(values))}`.padEnd(22));
-    return { verdict, missesGoal, text: `    ${row.name.padEnd(36)}${figures.join('')}`.trimEnd() };
+    return { verdict, goal, text: `    ${row.name.padEnd(36)}${figures.join('')}`.trimEnd() };
   }
   const heading = [`${row.name}: ${describeVerdict(row, verdict, builds)}`];
-  if (row.target !== undefined) heading.push(`goal of ${describeGoal(row)} ${missesGoal ? 'MISSED' : 'met'}`);
+  if (goal !== null) heading.push(goal.text);
   if (row.target?.limit !== undefined) heading.push(`limit ${quantity(row, row.target.limit)}`);
   const lines = builds.map((samples) => `  ${samples.name.padEnd(12)}${describeSamples(row, samples)}`);
-  return { verdict, missesGoal, text: [heading.join('; '), ...lines].join('\n') };
+  return { verdict, goal, text: [heading.join('; '), ...lines].join('\n') };
 }
 
-function describeGoal(row: Row): string {
-  if (row.target === undefined) return '';
-  if ((row.baseline ?? row.baselineCommit) === undefined) return quantity(row, row.target.goal);
-  return `${isHigherBetter(row) ? 'at least ' : ''}${row.target.goal}×`;
+function reportGoal(row: Row, samples: Samples) {
+  const verdict = judgeGoal(row, samples);
+  if (verdict === null) return null;
+  const figure = (value: number) => (samples.baseline === undefined ? quantity(row, value) : `${rounded(value)}×`);
+  const goal = `${isHigherBetter(row) ? 'at least ' : ''}${figure(row.target.goal)}`;
+  return { verdict, text: `result ${figure(resultOf(samples))}, goal of ${goal} ${goalWords[verdict]}` };
 }
 
 function samplesOf(row: Row, { build, samples }: Subject, [current, other]: readonly Subject[]): BuildSamples {

@@ -29,7 +29,7 @@ interface Session {
 
 /** A line of the final summary. */
 interface Finding {
-  readonly kind: 'FAILED' | 'missed goal' | 'not compared' | 'not judged' | 'skipped';
+  readonly kind: 'FAILED' | 'uncertain goal' | 'not compared' | 'not judged' | 'skipped';
   readonly text: string;
 }
 
@@ -76,7 +76,10 @@ async function measure(measurement: Measurement, subjects: readonly Subject[], s
     if (report === null) continue;
     session.print(report.text);
     if (isFailure(report.verdict)) findings.push({ kind: 'FAILED', text: `${row.name} (${report.verdict})` });
-    else if (report.missesGoal) findings.push({ kind: 'missed goal', text: row.name });
+    if (report.goal !== null && report.goal.verdict !== 'met') {
+      const kind = report.goal.verdict === 'missed' ? 'FAILED' : 'uncertain goal';
+      findings.push({ kind, text: `${row.name} (${report.goal.text})` });
+    }
     if (report.verdict === 'too few samples') findings.push({ kind: 'not judged', text: row.name });
     if (other && reason && !row.isDetail) findings.push({ kind: 'not compared', text: `${row.name} (${reason})` });
   }

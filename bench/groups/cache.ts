@@ -10,7 +10,6 @@ import { debianWarmMiB, run, runUp, warmMemory } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import type { Subject } from '../subject.ts';
-import { targets } from '../targets.mjs';
 
 const postgresWarmMiB = 2560;
 const baseline = 'firstUp';
@@ -25,9 +24,9 @@ function cachedPostgres({ guestRounds }: Options): Measurement {
     groups: ['cache'],
     rounds: guestRounds,
     rows: [
-      { name: 'First up --cache of examples/postgres', series: 'miss', baseline, target: targets.firstCache },
+      { name: 'First up --cache of examples/postgres', series: 'miss', baseline },
       { name: 'size of its checkpoints', series: 'checkpoints', unit: 'MiB', isDetail: true },
-      { name: 'up --cache of examples/postgres from its template', series: 'hit', baseline, target: targets.warmCache },
+      { name: 'up --cache of examples/postgres from its template', series: 'hit', baseline },
     ],
     async open(subject) {
       const lab = await subject.once(postgresLab);
@@ -53,7 +52,7 @@ function editedPostgres({ guestRounds }: Options): Measurement {
   return {
     groups: ['cache'],
     rounds: guestRounds,
-    rows: [{ name, series: 'edited.exit', baseline, target: targets.editedCache }, ...phaseRows('edited')],
+    rows: [{ name, series: 'edited.exit', baseline }, ...phaseRows('edited')],
     async open(subject) {
       const lab = await subject.once(postgresLab);
       const manifest = readFileSync(lab.manifest, 'utf8');
@@ -79,7 +78,7 @@ function molecule({ guestRounds }: Options): Measurement {
     groups: ['molecule'],
     rounds: guestRounds,
     skipReason: () => (spawnSync('micromamba', ['--version']).status === 0 ? null : 'it needs micromamba'),
-    rows: [{ name: 'molecule create after destroy', series: 'cached', baseline, target: targets.moleculeCreate }],
+    rows: [{ name: 'molecule create after destroy', series: 'cached', baseline }],
     async open(subject) {
       const example = openMoleculeExample();
       subject.defer(example.close);

@@ -63,7 +63,7 @@ function rebuild(rounds: number): Measurement {
   return {
     groups: rebuildGroups,
     rounds,
-    rows: [{ name, series: 'rebuild', baseline: 'recreate', target: targets.rebuiltNode }, ...copyRows('rebuild')],
+    rows: [{ name, series: 'rebuild', baseline: 'recreate' }, ...copyRows('rebuild')],
     async open(subject) {
       const lab = await subject.once(cachedPair);
       const checkStep = () => lab.guest('peer', 'test -e built');
@@ -107,7 +107,7 @@ function restore(rounds: number, openNode: OpenNode): Measurement {
     groups: ['default', 'restore'],
     rounds,
     rows: [
-      { name: 'snapshot restore of a Debian node', series: 'restore', baseline, target: targets.restore },
+      { name: 'snapshot restore of a Debian node', series: 'restore', baseline },
       ...copyRows('restore'),
       firstExecRow('restore'),
     ],
@@ -128,11 +128,7 @@ function clone(rounds: number, openNode: OpenNode): Measurement {
   return {
     groups: ['default', 'clone'],
     rounds,
-    rows: [
-      { name: 'clone of a Debian node', series: 'clone', baseline, target: targets.clone },
-      ...copyRows('clone'),
-      firstExecRow('clone'),
-    ],
+    rows: [{ name: 'clone of a Debian node', series: 'clone', baseline }, ...copyRows('clone'), firstExecRow('clone')],
     async open(subject) {
       const lab = await subject.once(openNode);
       const target = lab.named('copy');

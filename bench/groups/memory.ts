@@ -1,5 +1,6 @@
 // The memory of the engine, with fake VMs.
 import { openFakeLab } from '../../test/crash/fake-lab.ts';
+import { minimumSamples } from '../comparison.ts';
 import { peakMemoryMiB } from '../labs.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import { targets } from '../targets.mjs';
@@ -18,7 +19,7 @@ ${hosts.join('\n')}
 `;
   return {
     groups: ['memory'],
-    rounds: 1,
+    rounds: minimumSamples,
     rows: [{ name: 'Peak memory of up with 20 nodes', series: 'peak', unit: 'MiB', target: targets.memory }],
     open: (subject) => async () => {
       const { program } = subject.build;

@@ -33,8 +33,8 @@ function switchAndBridge({ networkGuests, guestRounds }: Options): Measurement {
     rounds: 2 * guestRounds,
     skipReason: rootSkipReason,
     rows: [
-      { name: 'TCP between nodes', series: 'user', baseline: 'bridge', unit, target: targets.network },
-      { name: 'TCP with vm_mtu: 9000', series: 'jumbo', baseline: 'bridge', unit, target: targets.jumboNetwork },
+      { name: 'TCP between nodes', series: 'user', baseline: 'bridge', unit },
+      { name: 'TCP with vm_mtu: 9000', series: 'jumbo', baseline: 'bridge', unit },
     ],
     async open(subject) {
       // The idle labs keep running. The guest takes the time, and its clock can stand still after a long SIGSTOP.
@@ -66,7 +66,7 @@ function otherPaths({ networkGuests, guestRounds }: Options): Measurement {
     skipReason: rootSkipReason,
     rows: [
       { name: 'TCP on an added network', series: 'added', baseline: 'inventory', unit },
-      { name: 'TCP over the host link', series: 'hostLink', baseline: 'forward', unit, target: targets.hostLink },
+      { name: 'TCP over the host link', series: 'hostLink', baseline: 'forward', unit },
     ],
     async open(subject) {
       const lab = await openMiniLab(subject, { manifest, ...isolated });

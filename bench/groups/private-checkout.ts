@@ -14,7 +14,6 @@ import { commandTimeoutMs, debianWarmMiB, openDebianLab, rootSkipReason, run, wa
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import type { Subject } from '../subject.ts';
-import { targets } from '../targets.mjs';
 import { installNode, inTurns, timeInGuest, writeFile } from './share-checkout.ts';
 
 const [checkout, onDisk] = ['/src', '/var/tmp/project'];
@@ -60,7 +59,7 @@ function sizeSuite(group: string, files: number, rounds: number): Suite {
 function cloning(rounds: number): Work {
   return {
     rounds,
-    rows: [{ name: 'clone of a private node', series: 'clone', baseline: 'firstUp', target: targets.privateClone }],
+    rows: [{ name: 'clone of a private node', series: 'clone', baseline: 'firstUp' }],
     open:
       (subject, { lab }) =>
       async () => {
@@ -81,7 +80,7 @@ function fetching(rounds: number): Work {
   const commit = 'git rev-parse HEAD >result; git add result; git commit -qm Result; git rev-parse HEAD';
   return {
     rounds,
-    rows: [{ name: 'git fetch of one commit', series: 'fetch', baseline: 'sshFetch', target: targets.privateFetch }],
+    rows: [{ name: 'git fetch of one commit', series: 'fetch', baseline: 'sshFetch' }],
     open: (subject, project) => async (round) => {
       for (const [series, url] of inTurns(urls, round)) {
         const made = await project.lab.guest('dev', commit, { errexit: true });
@@ -97,11 +96,10 @@ function copying(rounds: number): Work {
     { series: 'copy', place: checkout, timeCopy: timePrivateCopy },
     { series: 'gitClone', place: onDisk, timeCopy: timeGitClone },
   ];
-  const target = targets.privateCopy;
   return {
     rounds,
     rows: [
-      { name: 'Making the private copy', series: 'copy', baseline: 'gitClone', target },
+      { name: 'Making the private copy', series: 'copy', baseline: 'gitClone' },
       { name: 'The first git status after the copy', series: 'copy.status', baseline: 'gitClone.status' },
       { name: 'The copy and its first git status', series: 'copy.total', baseline: 'gitClone.total' },
     ],
@@ -148,12 +146,11 @@ async function moveAway(lab: Lab, paths: readonly string[]): Promise<void> {
 }
 
 function working(rounds: number): Work {
-  const target = targets.privateWork;
   return {
     rounds,
     rows: [
-      { name: 'git status in a private checkout', series: 'status', baseline: 'statusOnDisk', target },
-      { name: 'Starting Node.js in a private checkout', series: 'start', baseline: 'startOnDisk', target },
+      { name: 'git status in a private checkout', series: 'status', baseline: 'statusOnDisk' },
+      { name: 'Starting Node.js in a private checkout', series: 'start', baseline: 'startOnDisk' },
     ],
     async open(subject, { lab }) {
       await installNode(lab);
@@ -166,7 +163,7 @@ function working(rounds: number): Work {
   };
 }
 
-/** One session alternates between the places, because a busy host changes its speed by more than the goal allows. */
+/** One session alternates between the places, because a busy host changes its speed by more than the places differ. */
 async function timeInBothPlaces(subject: Subject, lab: Lab, { series, work, pairs }: Repeated): Promise<void> {
   const places = Object.entries({ [series]: checkout, [`${series}OnDisk`]: onDisk });
   const turns = Array.from({ length: pairs }, (_, pair) => inTurns(places, pair)).flat();

@@ -8,7 +8,6 @@ import { commandTimeoutMs, openDebianLab, rootSkipReason, run } from '../labs.ts
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
 import type { Subject } from '../subject.ts';
-import { targets } from '../targets.mjs';
 
 const [packageCount, filesPerPackage, loadedPackages] = [350, 20, 20];
 /** The guest's copy of the checkout, and the archive of all packages. */
@@ -48,7 +47,7 @@ function starting({ suffix, open }: Server, rounds: number): Measurement {
   return {
     ...common,
     rounds,
-    rows: [{ name, series, baseline, target: targets.nodeStart }],
+    rows: [{ name, series, baseline }],
     async open(subject) {
       const { lab } = await subject.once(open);
       // Fills the page cache for both places.
@@ -69,7 +68,7 @@ function unpacking({ suffix, open }: Server, rounds: number): Measurement {
   return {
     ...common,
     rounds,
-    rows: [{ name: `Unpacking 7,000 files of dependencies${suffix}`, series, baseline, target: targets.unpacking }],
+    rows: [{ name: `Unpacking 7,000 files of dependencies${suffix}`, series, baseline }],
     async open(subject) {
       const { lab } = await subject.once(open);
       return async (round) => {

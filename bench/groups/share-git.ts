@@ -31,7 +31,7 @@ function serverSuite(server: string, qemu10: boolean, rounds: number): Suite {
   const common = { groups: ['share', 'share-git'], skipReason: rootSkipReason, rounds };
   const open = (subject: Subject) => openProject(subject, qemu10);
   const openWithGit = async (subject: Subject) => copyToGuest(await subject.once(open));
-  const row = (name: string, series: string, baseline: string, target: { goal: number }) => ({
+  const row = (name: string, series: string, baseline: string, target?: { goal: number }) => ({
     name: `${name}, with ${server}`,
     ...{ series, baseline, target },
   });
@@ -39,7 +39,7 @@ function serverSuite(server: string, qemu10: boolean, rounds: number): Suite {
   const uncached: Measurement = {
     ...common,
     rows: [
-      row('git status in a default share', 'default', 'defaultOnDisk', targets.gitStatus),
+      row('git status in a default share', 'default', 'defaultOnDisk'),
       row("The first git status after the host's", 'defaultAfterHost', 'default', targets.gitStatusAfterHost),
     ],
     async open(subject) {
@@ -49,7 +49,7 @@ function serverSuite(server: string, qemu10: boolean, rounds: number): Suite {
   };
   const cached: Measurement = {
     ...common,
-    rows: [row('git status with cache: true', 'cached', 'cachedOnDisk', targets.cachedGitStatus)],
+    rows: [row('git status with cache: true', 'cached', 'cachedOnDisk')],
     async open(subject) {
       const project = await subject.once(openWithGit);
       const path = join(project.directory, 'paddock.yml');

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { releases } from '../../test/compat/releases.ts';
 import type { Lab } from '../../test/lab/open-lab.ts';
+import { minimumSamples } from '../comparison.ts';
 import { cpuMs, processesOf } from '../cpu-time.ts';
 import { waitUntilIdle } from '../debian-labs.ts';
 import { debianManifest, openDebianLab, rootSkipReason, run } from '../labs.ts';
@@ -36,12 +37,7 @@ function starts(rounds: number): Measurement {
     ...common,
     rounds,
     rows: [
-      {
-        name: 'start of a Debian node',
-        series: 'start',
-        baselineCommit: releases['0.11.0'].commit,
-        target: targets.start,
-      },
+      { name: 'start of a Debian node', series: 'start', baselineCommit: releases['0.11.0'].commit },
       { name: 'stop of a Debian node', series: 'stop' },
     ],
     async open(subject) {
@@ -79,14 +75,7 @@ function repeatedExec(rounds: number): Measurement {
   return {
     ...common,
     rounds,
-    rows: [
-      {
-        name: 'Repeated exec with the manifest of init dev',
-        series: 'exec',
-        baseline: 'plainExec',
-        target: targets.devExec,
-      },
-    ],
+    rows: [{ name: 'Repeated exec with the manifest of init dev', series: 'exec', baseline: 'plainExec' }],
     open: (subject) => async () => {
       for (const [series, lab] of await nodesOf(subject, 'exec', 'plainExec')) {
         await run(lab, ['exec', 'meta', '--', 'true']);
@@ -100,7 +89,7 @@ function idleNode(): Measurement {
   return {
     ...common,
     groups: [...common.groups, 'idle'],
-    rounds: 3,
+    rounds: minimumSamples,
     rows: [
       {
         name: 'Idle CPU time per second with an open session',

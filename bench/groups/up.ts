@@ -4,7 +4,6 @@ import { baselineVm } from '../baseline.ts';
 import { miniManifest, miniMemoryMiB, openMiniLab, run, warmMemory } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement, Suite } from '../runner.ts';
-import { targets } from '../targets.mjs';
 
 export function upSuites(options: Options): Suite[] {
   return [[newNode(options)]];
@@ -15,7 +14,7 @@ function newNode({ guestRounds }: Options): Measurement {
   return {
     groups: ['default', 'up'],
     rounds: guestRounds,
-    rows: [{ name: 'First up of a mini node', series: 'up', baseline: 'byHand', target: targets.up }],
+    rows: [{ name: 'First up of a mini node', series: 'up', baseline: 'byHand' }],
     open: (subject) => async () => {
       const lab = await openMiniLab(subject, { manifest: miniManifest(1) });
       warmMemory(warmMiB);

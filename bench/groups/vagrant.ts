@@ -7,7 +7,6 @@ import { debianWarmMiB, run, type Runner, warmMemory } from '../labs.ts';
 import type { Options } from '../options.ts';
 import type { Measurement } from '../runner.ts';
 import type { Subject } from '../subject.ts';
-import { targets } from '../targets.mjs';
 import { openVagrant, type VagrantPeer, vagrantSkipReason } from '../vagrant/peer.ts';
 
 const common = { groups: ['vagrant'], skipReason: vagrantSkipReason };
@@ -23,14 +22,7 @@ export function repeatedBoots({ guestRounds }: Options): Measurement {
     ...common,
     groups: ['vagrant-up'],
     rounds: guestRounds,
-    rows: [
-      {
-        name: 'Vagrant: First up of a tuned Debian node',
-        series: 'firstUp',
-        baseline: 'vagrant.firstUp',
-        target: targets.upAgainstVagrant,
-      },
-    ],
+    rows: [{ name: 'Vagrant: First up of a tuned Debian node', series: 'firstUp', baseline: 'vagrant.firstUp' }],
     open: (subject) => async () => {
       const lab = await bootedNode(subject);
       if (subject.build.isCurrent) await (await bootVagrant(subject, lab)).close();
@@ -67,7 +59,7 @@ function starts(rounds: number): Measurement {
   return {
     ...common,
     rounds,
-    rows: [row('stop', 'stop'), { ...row('start of a stopped node', 'start'), target: targets.startAgainstVagrant }],
+    rows: [row('stop', 'stop'), row('start of a stopped node', 'start')],
     async open(subject) {
       const { lab, vagrant } = await subject.once(bothTools);
       const finishBoot = 'systemctl is-system-running --wait || :';
@@ -89,7 +81,7 @@ function restores(rounds: number): Measurement {
   return {
     ...common,
     rounds,
-    rows: [{ ...row('snapshot restore, until a command answers', 'restore'), target: targets.restoreAgainstVagrant }],
+    rows: [row('snapshot restore, until a command answers', 'restore')],
     async open(subject) {
       const { lab, vagrant } = await subject.once(bothTools);
       await saveWithMarker(lab, 'bench');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { judge, meetsGoal, resultOf } from '../../../bench/comparison.ts';
+import { judge, judgeGoal, resultOf } from '../../../bench/comparison.ts';
 import { countGuestWork } from '../../../bench/copy.ts';
 
 const time = { name: 'row', series: 'row', target: { goal: 2 } };
@@ -58,11 +58,31 @@ test.each([
   expect(resultOf({ values, baseline })).toBe(result);
 });
 
-test('a goal is a maximum for a time, and a minimum for a throughput', () => {
-  const results = [1.9, 2, 2.1, Number.NaN];
-  expect(results.map((result) => meetsGoal(time, result))).toEqual([true, true, false, false]);
-  expect(results.map((result) => meetsGoal(throughput, result))).toEqual([false, true, true, false]);
+test.each([
+  ['a time at its goal', time, steady(2), undefined, 'met'],
+  ['a longer time', time, steady(2.2), undefined, 'missed'],
+  ['a steady excess of 4%', time, steady(2.08), undefined, 'within the spread'],
+  ['a throughput at its goal', throughput, steady(2), undefined, 'met'],
+  ['a higher throughput', throughput, steady(3), undefined, 'met'],
+  ['a lower throughput', throughput, steady(1.8), undefined, 'missed'],
+  ['an excess at the spread', memory, around(110), undefined, 'within the spread'],
+  ['an excess beyond the spread', memory, around(111), undefined, 'missed'],
+  ['an excess with one outlier in many rounds', memory, [...steady(110), 900], undefined, 'missed'],
+  ['a steady ratio on a host whose load varies', time, [3, 30, 6, 60, 9], [1, 10, 2, 20, 3], 'missed'],
+  ['four samples', time, [9, 9, 9, 9], undefined, 'too few samples'],
+  ['an invalid sample', time, [Number.NaN], undefined, null],
+  ['a row without a goal', { ...time, target: undefined }, steady(9), undefined, null],
+])('the goal judges %s', (_name, row, values, baseline, verdict) => {
+  expect(judgeGoal(row, { values, baseline })).toBe(verdict);
 });
+
+test.each([0.01, 0.03, 0.1])(
+  `a build at its goal fails less than 1 of 100 runs, with noise %f (seed ${seed})`,
+  (noise) => {
+    const rounds = noisyRounds(noise);
+    expect(shareOf(() => judgeGoal(time, rounds(time.target.goal)) === 'missed')).toBeLessThan(1 / 100);
+  },
+);
 
 test('the counts of a copy cover only the logins between the load and the answer', () => {
   const login = (seconds, pid) => `[  ${seconds}.000000] meta sshd[${pid}]: Accepted publickey for dba from 10.0.2.2\n`;

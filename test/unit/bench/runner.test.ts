@@ -6,6 +6,8 @@ const builds = [
   { name: 'old', commit: 'abc', isCurrent: false },
 ];
 
+const withGoal = { rows: [{ name: 'a', series: 'a', target: { goal: 1 } }] };
+
 function measurement(name, sample, more = {}) {
   const open = (subject) => () => subject.record(name, sample(subject.build, subject));
   return { groups: [name], rounds: 5, rows: [{ name, series: name }], open, ...more };
@@ -42,7 +44,9 @@ test.each([
   ['the other build fails', ({ isCurrent }) => (isCurrent ? 1 : fail()), {}, true, 'not compared: a (old could not'],
   ['only this build runs', () => 1, { aloneReason: 'source' }, true, 'not compared: a (source)'],
   ['there is one round', () => 1, { rounds: 1 }, true, 'not judged: a'],
-  ['a goal is missed', () => 2, { rows: [{ name: 'a', series: 'a', target: { goal: 1 } }] }, true, 'missed goal: a'],
+  ['a goal is missed', () => 2, withGoal, false, 'FAILED: a (result 2 ms, goal of 1 ms MISSED)'],
+  ['a goal is missed within the spread', () => 1.04, withGoal, true, 'uncertain goal: a (result 1.04 ms'],
+  ['a goal is missed in a single round', () => 2, { ...withGoal, rounds: 1 }, true, 'uncertain goal: a (result 2 ms'],
   ['the host lacks a tool', fail, { skipReason: () => 'tool' }, true, 'skipped: a (tool)'],
 ])('the run continues and reports that %s', async (_name, sample, more, expected, finding) => {
   const { hasPassed, output } = await run([[measurement('a', sample, more), measurement('b', () => 1)]]);
@@ -76,7 +80,7 @@ test.each([
   ['def', 9, /^[^×]*$/u],
 ])('a row is divided by the other build only if that has its commit: %s, %i', async (baselineCommit, timeMs, text) => {
   const rows = [{ name: 'a', series: 'a', baselineCommit, target: { goal: 0.8 } }];
-  const { output } = await run([[measurement('a', ({ isCurrent }) => (isCurrent ? timeMs : 10), { rows })]]);
+  const { hasPassed, output } = await run([[measurement('a', ({ isCurrent }) => (isCurrent ? timeMs : 10), { rows })]]);
   expect(output).toMatch(text);
-  expect(output.includes('missed goal')).toBe(output.includes('MISSED'));
+  expect(hasPassed).toBe(!output.includes('MISSED'));
 });
