@@ -1,29 +1,33 @@
 // The service's handle to the thread of one VM's watcher.
 import { EventEmitter, once } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
+import { Worker } from 'node:worker_threads';
+import { type BirpcReturn, createBirpc } from 'birpc';
 import type { AutoPortList } from '../../../ports/network.ts';
 import type { WatcherConfig, WatcherReport } from '../../../ports/shares.ts';
 import { maxPortWaitMs, watcherTimeoutsMs } from '../../service-protocol/calls.ts';
+import { messageOf } from '../common/problem-log.ts';
 import type { DeclaredForwards } from './auto-ports.ts';
 
 /** The garbage of the first scan would otherwise double the memory for a large tree. */
 const resourceLimits = { maxYoungGenerationSizeMb: 3, maxOldGenerationSizeMb: 1_024 };
 
-export interface ThreadRequest {
-  readonly method: keyof typeof watcherTimeoutsMs;
-  readonly argument: unknown;
-  readonly reply: MessagePort;
-}
+/** The methods of `Watcher` that the service calls. */
+export type ThreadFunctions = Record<
+  keyof typeof watcherTimeoutsMs,
+  (argument: unknown) => WatcherReport | null | undefined
+>;
 
-export type ThreadReply = { readonly value: WatcherReport | null } | { readonly error: string };
+export interface ServiceFunctions {
+  publish(list: AutoPortList): void;
+}
 
 export class WatcherThread {
   isRunning = true;
   readonly #worker: Worker;
+  readonly #rpc: BirpcReturn<ThreadFunctions, ServiceFunctions, false>;
   readonly #config: WatcherConfig;
   readonly #changes = new EventEmitter().setMaxListeners(0);
-  readonly #waiting = new Set<(reply: ThreadReply) => void>();
   /** A copy, so that a busy thread delays no query. */
   #list: AutoPortList = { changedAtMs: 0, ports: [], problem: null, isPending: true };
   #error = 'the watcher has ended';
@@ -31,11 +35,12 @@ export class WatcherThread {
   constructor(script: string, config: WatcherConfig, log: (problem: string) => void) {
     this.#config = config;
     const publish = (list: AutoPortList): void => {
+      // The last list of a thread can arrive after its exit.
+      if (this.#rpc.$closed) return;
       this.#list = list;
       this.#changes.emit('change');
     };
     this.#worker = new Worker(script, { workerData: config, resourceLimits })
-      .on('message', publish)
       .on('error', (error) => {
         this.#error = error.message;
         log(`the watcher has failed (${error.stack ?? error.message})`);
@@ -43,8 +48,19 @@ export class WatcherThread {
       .on('exit', () => {
         this.isRunning = false;
         publish({ changedAtMs: 0, ports: [], problem: null });
-        for (const answer of this.#waiting) answer({ value: null });
+        this.#rpc.$close();
       });
+    this.#rpc = createBirpc<ThreadFunctions, ServiceFunctions, false>(
+      { publish },
+      {
+        post: this.#worker.postMessage.bind(this.#worker),
+        on: (receive) => this.#worker.on('message', receive),
+        // The option `timeout` is the same for all functions.
+        timeout: -1,
+        onRequest: ({ m: method }, send) => within(watcherTimeoutsMs[method as keyof ThreadFunctions], send()),
+        proxify: false,
+      },
+    );
   }
 
   get hostPorts(): readonly number[] {
@@ -81,24 +97,14 @@ export class WatcherThread {
   }
 
   /** Null if the thread ends first. Throws if the request fails, or is not answered in time. */
-  async ask(method: ThreadRequest['method'], argument: unknown): Promise<WatcherReport | null> {
+  async ask(method: keyof ThreadFunctions, argument: unknown): Promise<WatcherReport | null> {
     if (!this.isRunning) return null;
-    const { port1, port2: reply } = new MessageChannel();
-    this.#worker.postMessage({ method, argument, reply } satisfies ThreadRequest, [reply]);
-    const timeoutMs = watcherTimeoutsMs[method];
-    const answer = await new Promise<ThreadReply>((resolve) => {
-      const finish = (result: ThreadReply): void => {
-        clearTimeout(timer);
-        this.#waiting.delete(finish);
-        port1.close();
-        resolve(result);
-      };
-      const timer = setTimeout(finish, timeoutMs, { error: `no answer within ${timeoutMs / 1000} s` });
-      this.#waiting.add(finish);
-      port1.once('message', finish);
-    });
-    if ('error' in answer) throw new Error(`the watcher's request ${method} has failed (${answer.error})`);
-    return answer.value;
+    try {
+      return (await this.#rpc.$call(method, argument)) ?? null;
+    } catch (error) {
+      if (this.#rpc.$closed) return null;
+      throw new Error(`the watcher's request ${method} has failed (${messageOf(error)})`, { cause: error });
+    }
   }
 
   async listPorts(knownAtMs: number | null): Promise<AutoPortList | null> {
@@ -106,4 +112,15 @@ export class WatcherThread {
       await once(this.#changes, 'change', { signal: AbortSignal.timeout(maxPortWaitMs) }).catch(() => undefined);
     return this.isRunning ? this.#list : null;
   }
+}
+
+async function within(timeoutMs: number, answer: Promise<unknown>): Promise<void> {
+  await new Promise((resolve, reject) => {
+    const timer = setTimeout(() => {
+      reject(new Error(`no answer within ${timeoutMs / 1000} s`));
+    }, timeoutMs);
+    void answer.then(resolve, reject).finally(() => {
+      clearTimeout(timer);
+    });
+  });
 }
