@@ -1,5 +1,5 @@
 // `paddock changes`: records guests, and compares them with their records.
-import { Mutex } from 'async-mutex';
+import pLimit, { type LimitFunction } from 'p-limit';
 import { nearestName } from '../../core/base/text.ts';
 import { compareRecords } from '../../core/changes/compare.ts';
 import { unreadDirectories } from '../../core/changes/noise.ts';
@@ -13,7 +13,6 @@ import type { GuestRecords, RecordDraft, StoredRecord } from '../../ports/guest-
 import type { GuestTarget } from '../../ports/guest.ts';
 import { findGuests, findNodes } from '../access/guests.ts';
 import type { LabRequest } from '../specs.ts';
-import pLimit from 'p-limit';
 
 const command = 'changes';
 const maxParallelNodes = 4;
@@ -25,7 +24,7 @@ type Request = LabRequest<'changes'> & { readonly compares: boolean };
 interface Run extends Request {
   readonly ports: EnginePorts & { readonly guestRecords: GuestRecords };
   readonly draft: RecordDraft | undefined;
-  readonly largeRecords: Mutex;
+  readonly largeRecords: LimitFunction;
 }
 
 interface Sides {
@@ -43,7 +42,7 @@ export async function findChanges(ports: Run['ports'], asked: LabRequest<'change
   const sides = await findSides(ports, request, stored.value);
   if (!sides.ok) return sides;
   const draft = save === null ? undefined : ports.guestRecords.draft(save);
-  const run = { ...request, ports, draft, largeRecords: new Mutex() };
+  const run = { ...request, ports, draft, largeRecords: pLimit(1) };
   try {
     const nodes = all(await pLimit(maxParallelNodes).map(sides.value, (each) => withMemory(run, each)));
     if (!nodes.ok) return nodes;
@@ -115,13 +114,18 @@ async function withMemory(run: Run, sides: Sides): Promise<Result<NodeChanges>> 
   try {
     return await compareNode(run, sides, async (bytes) => {
       if (bytes < largeRecordBytes) return;
-      turn ??= run.largeRecords.acquire();
+      turn ??= acquire(run.largeRecords);
       await turn;
     });
   } finally {
     const release = await turn;
     release?.();
   }
+}
+
+/** Takes a turn that lasts until the returned function is called. */
+function acquire(limit: LimitFunction): Promise<() => void> {
+  return new Promise((start) => void limit(() => new Promise<void>(start)));
 }
 
 async function compareNode(

@@ -2,7 +2,7 @@
 // and follows the guest's listeners. While nothing changes, it sends nothing to the guest.
 import { EventEmitter, once } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { Mutex } from 'async-mutex';
+import pLimit from 'p-limit';
 import { parseListenerReport } from '../../../core/guest/listeners.ts';
 import { cacheLifetimeMs, type KeptShare } from '../../../core/shares/watch.ts';
 import type { WatcherConfig, WatcherReport } from '../../../ports/shares.ts';
@@ -28,7 +28,7 @@ export class Watcher {
   /** `wake` and `edit` end a pause of the main loop. It emits `login` after each attempt. */
   readonly #signals = new EventEmitter().setMaxListeners(0);
   /** The session takes one request at a time. */
-  readonly #turns = new Mutex();
+  readonly #turns = pLimit(1);
   readonly #upkeep: PolledUpkeep;
   readonly #ports: AutoPorts;
   readonly #hasSlept = sleepDetector(idlePollMs);
@@ -87,7 +87,7 @@ export class Watcher {
     this.#holderCheck = setInterval(() => {
       if (!isRunning(holderPid)) this.#release();
     }, holderPollMs);
-    await this.#turns.runExclusive(() => undefined);
+    await this.#turns(() => undefined);
     return this.#report();
   }
 
@@ -249,7 +249,7 @@ export class Watcher {
 
   /** Returns false if the watcher is held, or is not logged in until the end of the work. */
   #inTurn(work: (session: GuestSession) => Promise<void>): Promise<boolean> {
-    return this.#turns.runExclusive(async () => {
+    return this.#turns(async () => {
       const guest = this.#guest;
       if (guest === null || this.#isHeld) return false;
       await work(guest.session);
