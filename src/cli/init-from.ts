@@ -6,9 +6,9 @@ import { exitCodes } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { boxFileRefusal, isBoxFile } from '../core/image/boxes.ts';
 import { type Conversion, convertVagrantfile, findVagrantfile, pathExists } from '../lab/convert.ts';
+import { resolvePath } from '../lab/working-directory.ts';
 import { manifestOfInventory } from './init-inventory.ts';
 import { checkImage, givenOptions, type InitInvocation, type NewManifest, sizeOptions } from './init-settings.ts';
-import { resolvePath } from './options.ts';
 
 /** `manifest` is an absolute path. */
 export async function convertedManifest(

@@ -12,11 +12,11 @@ import { type ConversionOptions, readStamp, withStamp } from '../lab/conversion-
 import { convertInventory, loadListing, readCertificateScript } from '../lab/convert-inventory.ts';
 import { pathExists } from '../lab/convert.ts';
 import { downloadedImage } from '../lab/default-image.ts';
+import { resolvePath } from '../lab/working-directory.ts';
 import type { OptionName, OptionsOf } from '../operations/specs.ts';
 import type { Invocation } from './command.ts';
 import { internetOption, overlapWarnings } from './init-internet.ts';
 import { checkImage, givenOptions, type InitInvocation, type NewManifest, sizeOptions } from './init-settings.ts';
-import { resolvePath } from './options.ts';
 import { firstCommands } from './playbook-advice.ts';
 
 /** The paths are absolute. */

@@ -1,8 +1,7 @@
 // The options of the CLI itself, and the values whose meaning depends on the caller.
-import { isAbsolute, resolve } from 'node:path';
-import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
+import { ok, type Result, usageError } from '../core/errors/result.ts';
 import { parseTimeout } from '../core/provision/model.ts';
-import type { Command, Invocation, OptionSpec } from './command.ts';
+import type { Command, OptionSpec } from './command.ts';
 
 export const globalOptions: readonly OptionSpec[] = [
   { flags: '--json', description: 'Print the result as JSON' },
@@ -39,10 +38,4 @@ export function timeoutOption(text: string | null): Result<number | null> {
   const seconds = text === null ? null : parseTimeout(text);
   if (text === null || seconds !== null) return ok(seconds);
   return usageError(`--timeout ${text}: expected 1s to 24h, for example 90s, 10m or 2h`);
-}
-
-/** Makes a path argument absolute. A relative path fails if the working directory has been deleted. */
-export function resolvePath({ cwd }: Invocation, path: string): Result<string> {
-  if (cwd === null && !isAbsolute(path)) return fail(failure('working_directory_gone', { wanted: path }));
-  return ok(resolve(cwd ?? '/', path));
 }

@@ -3,13 +3,14 @@ import { hideExtraVariables } from '../core/ansible/playbook-arguments.ts';
 import { ok } from '../core/errors/result.ts';
 import type { ProvisionReport } from '../core/report/reports.ts';
 import type { OperationContext } from '../lab/context.ts';
+import { resolvePath } from '../lab/working-directory.ts';
 import { operations } from '../operations/call.ts';
 import { render, viewContext } from '../operations/perform.ts';
 import type { OptionsOf } from '../operations/specs.ts';
 import { provisionText } from '../ui/status.ts';
 import { type CommandResult, hasTerminal, type Invocation } from './command.ts';
 import { nodesOutcome, streamNodeOutput } from './node-output.ts';
-import { resolvePath, timeoutOption } from './options.ts';
+import { timeoutOption } from './options.ts';
 import { adviseOnResuming, explainNoResume } from './playbook-advice.ts';
 
 export function provision(request: OptionsOf<'provision'>, invocation: Invocation): Promise<CommandResult> {

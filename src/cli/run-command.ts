@@ -1,13 +1,13 @@
 // Reads the request of a command from its line, and performs the operation or runs the command's own code.
 import { type Failure, ok, type Result, usageError } from '../core/errors/result.ts';
 import { noServer } from '../lab/selection/selection.ts';
+import { resolvePath } from '../lab/working-directory.ts';
 import type { OperationName } from '../operations/call.ts';
 import { type Field, type LineFacts, Problem } from '../operations/define.ts';
 import { perform } from '../operations/perform.ts';
 import { type CallName, type Family, findProblem, isCallName, type OptionName, specs } from '../operations/specs.ts';
 import { failedOutcome } from '../ui/outcomes.ts';
 import type { Command, CommandOutcome, HandWritten, Invocation } from './command.ts';
-import { resolvePath } from './options.ts';
 
 const handWritten: Partial<Record<Family, () => Promise<{ readonly commands: HandWritten }>>> = {
   access: () => import('./commands/access.ts'),

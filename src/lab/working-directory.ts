@@ -1,7 +1,9 @@
-// Detects a working directory whose path Node.js has decoded with loss.
+// Handles a working directory that has been deleted, or whose path Node.js has decoded with loss.
 import { isUtf8 } from 'node:buffer';
 import { existsSync, realpathSync } from 'node:fs';
+import { isAbsolute, resolve } from 'node:path';
 import { attempt } from '../core/base/primitives.ts';
+import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 
 /** Returns null if the path is intact. */
 export function describeUndecodableDirectory(cwd: string | null): string | null {
@@ -13,4 +15,10 @@ export function describeUndecodableDirectory(cwd: string | null): string | null 
 function isDecodedFromOtherName(cwd: string): boolean {
   const bytes = attempt(() => realpathSync.native('.', 'buffer'));
   return bytes !== null && !isUtf8(bytes) && bytes.toString() === cwd;
+}
+
+/** Makes a path argument absolute. A relative path fails if the working directory has been deleted. */
+export function resolvePath({ cwd }: { readonly cwd: string | null }, path: string): Result<string> {
+  if (cwd === null && !isAbsolute(path)) return fail(failure('working_directory_gone', { wanted: path }));
+  return ok(resolve(cwd ?? '/', path));
 }
