@@ -1,21 +1,27 @@
-/** The layers that each directory of src/ may import. */
+/** The layers that each directory of src/ may import. A row names only earlier rows, so no two layers import each other. */
 const allowedImports = {
   core: [],
   ports: ['core'],
   engine: ['ports', 'core'],
-  backends: ['host/git', 'host/system', 'ports', 'core'],
   host: ['ports', 'core'],
+  backends: ['host/git', 'host/system', 'ports', 'core'],
   convert: ['core'],
-  ui: ['lab', 'core'],
   lab: ['engine', 'backends', 'host', 'convert', 'ports', 'core'],
-  operations: ['lab', 'ui', 'engine', 'backends', 'host', 'convert', 'ports', 'core'],
+  ui: ['lab', 'core'],
+  operations: ['lab', 'ui', 'engine', 'convert', 'ports', 'core'],
   cli: ['operations', 'lab', 'ui', 'convert', 'ports', 'core'],
   worker: ['operations', 'lab', 'ui', 'ports', 'core'],
   library: ['operations', 'lab', 'ui', 'core'],
 };
 
-/** The declarations of the operations. They import only each other, and every layer may import them. */
-const specs = 'operations/(define|fields|specs|command-line|[^/]+/spec)\\.ts$';
+/** The declarations of the operations. They load only each other. */
+const specs = 'operations/(define|fields|specs|[^/]+/spec)\\.ts$';
+
+/** `remote` is no family: like call.ts, it stands above them, and passes their operations to a server. */
+const family = '^src/operations/(?!remote/)([^/]+)/';
+
+/** Each of these files imports every family. */
+const dispatchers = '^src/operations/(call|perform)\\.ts$';
 
 const views = '^src/operations/(render|.*[/-]view)\\.ts$';
 
@@ -24,7 +30,7 @@ const directions = Object.entries(allowedImports).map(([layer, targets]) => ({
   severity: 'error',
   comment: `${layer} imports only itself${targets.map((target) => `, ${target}`).join('')}`,
   from: { path: `^src/${layer}/` },
-  to: { path: '^src/', pathNot: `^src/((${[layer, ...targets].join('|')})/|${specs})` },
+  to: { path: '^src/', pathNot: `^src/(${[layer, ...targets].join('|')})/` },
 }));
 
 /** Packages that are slow to load or easy to misuse, each with the only module that may import it. */
@@ -55,7 +61,21 @@ module.exports = {
       name: 'specs-stand-alone',
       severity: 'error',
       from: { path: `^src/${specs}` },
-      to: { pathNot: `^src/${specs}` },
+      to: { pathNot: `^src/(${specs}|core/commands/traits\\.ts$)` },
+    },
+    {
+      name: 'families-stand-alone',
+      severity: 'error',
+      comment: 'shared work belongs in the engine or in lab, and context.operations calls another operation',
+      from: { path: family },
+      to: { path: `^src/operations/[^/]+/|${dispatchers}`, pathNot: '^src/operations/$1/' },
+    },
+    {
+      name: 'dispatch-is-explicit',
+      severity: 'error',
+      comment: 'the files that families share do not lead to a family',
+      from: { path: '^src/operations/[^/]+\\.ts$', pathNot: `${dispatchers}|^src/${specs}` },
+      to: { path: family },
     },
     {
       name: 'only-views-render',
@@ -75,7 +95,7 @@ module.exports = {
       comment: 'core may import only these packages, and of Node.js only node:path',
       from: { path: '^src/core/' },
       to: {
-        pathNot: `^((node:)?path$|src/core/|src/${specs}|qemu/.*\\.json$|node_modules/(zod|yaml|diff|damerau-levenshtein|ignore|picomatch|semver|string-width|fast-json-stable-stringify|ipaddr\\.js)/)`,
+        pathNot: `^((node:)?path$|src/core/|qemu/.*\\.json$|node_modules/(zod|yaml|diff|damerau-levenshtein|ignore|picomatch|semver|string-width|fast-json-stable-stringify|ipaddr\\.js)/)`,
       },
     },
     {
@@ -98,8 +118,8 @@ module.exports = {
       name: 'compose-alone-builds',
       severity: 'error',
       from: {
-        path: '^src/(lab|operations)/',
-        pathNot: '^src/(lab/(compose|compose-state|adapters)|operations/remote/adapters)\\.ts$',
+        path: '^src/lab/',
+        pathNot: '^src/lab/(compose|compose-state|adapters|remote/adapters)\\.ts$',
       },
       to: { path: '^src/(host|backends)/' },
     },

@@ -1,6 +1,5 @@
 // Derives the CLI's commands from the specs.
-import { flagOf } from '../operations/command-line.ts';
-import type { Field } from '../operations/define.ts';
+import { type Field, flagOf } from '../operations/define.ts';
 import { type ListedSpec, specs } from '../operations/specs.ts';
 import { aliasesOf } from './aliases.ts';
 import type { ArgumentSpec, Command, OptionSpec } from './command.ts';

@@ -5,9 +5,10 @@ import { oneLine } from '../core/base/text.ts';
 import { usageError } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import { chooseLab } from '../lab/selection/selection.ts';
+import { withLabAdvice } from '../operations/advice.ts';
 import { operations } from '../operations/call.ts';
-import { withLabAdvice } from '../operations/labs/advice.ts';
 import { openContext } from '../operations/open-context.ts';
+import { specs } from '../operations/specs.ts';
 import { commandFailureJson, failureLines } from '../ui/errors.ts';
 import { eventLine } from '../ui/progress.ts';
 import { toDisplayEvent } from '../ui/warnings.ts';
@@ -50,7 +51,7 @@ export async function runGitRemoteHelper(
     lab: name || null,
     file: null,
     remote: null,
-    command: 'git',
+    command: specs.git,
     needsManifest: false,
   });
   const options = {

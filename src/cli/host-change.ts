@@ -1,8 +1,8 @@
 // The commands that change the host's network or its hosts file, with sudo.
+import { confirmedCommandLine } from '../core/commands/lines.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { describeLab } from '../lab/environment.ts';
 import { noServer, requestedServer } from '../lab/selection/selection.ts';
-import { confirmedCommandLine } from '../operations/command-line.ts';
 import {
   confirmHostChange,
   planBridgeInstall,

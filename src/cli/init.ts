@@ -1,12 +1,13 @@
 // `init`: writes a new manifest, and gives its project a lab.
 import { dirname, join, relative } from 'node:path';
 import { oneLine } from '../core/base/text.ts';
+import { takesManifest } from '../core/commands/lines.ts';
 import type { CommandFormatter } from '../core/errors/classes.ts';
 import { type Result, usageError } from '../core/errors/result.ts';
 import { directories } from '../lab/compose.ts';
 import { findCheckout, initProject, labOption, type LabQuery, selectLab } from '../lab/selection/selection.ts';
 import { resolvePath } from '../lab/working-directory.ts';
-import { formatCommand, type InvocationOptions, takesManifest } from '../ui/errors.ts';
+import { formatCommand, type InvocationOptions } from '../ui/errors.ts';
 import type { CommandResult, Invocation } from './command.ts';
 import type { Companion } from './init-companions.ts';
 import type { InitInvocation, NewManifest } from './init-settings.ts';

@@ -62,7 +62,7 @@ export async function findOffer(
 
 /** Precedes `up`, instead of following its error. Returns the lab to copy, if there is one and the user accepts. */
 export async function offerCopy(invocation: Invocation): Promise<Result<string | null>> {
-  const lab = await (await import('../operations/copies/source-lab.ts')).findSource(invocation);
+  const lab = await (await import('../lab/source-lab.ts')).findSource(invocation);
   if (lab === null) return ok(null);
   const question = `This repository has the lab ${lab.name} in ${oneLine(lab.project ?? '')}. Instead of building new nodes, copy its disks, including any secrets on them?`;
   const answer = await askUser(invocation.environment, question);

@@ -12,8 +12,8 @@ import { describeLab, type Environment, type SelectedLab, type Streams } from '.
 import { chooseLab, type LabChoice } from '../lab/selection/selection.ts';
 import { rejectOnStall } from '../lab/stall.ts';
 import { describeUndecodableDirectory } from '../lab/working-directory.ts';
+import { withLabAdvice } from '../operations/advice.ts';
 import { finishCall } from '../operations/finish-call.ts';
-import { withLabAdvice } from '../operations/labs/advice.ts';
 import { describeException, openContext } from '../operations/open-context.ts';
 import { suggestionContext } from '../operations/perform.ts';
 import { type CallName, readsManifest, specs } from '../operations/specs.ts';
@@ -158,7 +158,7 @@ async function execute(
     ...location,
     lab,
     remote: global.remote ?? null,
-    command: name,
+    command: specs[name],
     words: argv,
     file: presentation.commandOptions.file,
     needsManifest: readsManifest(name),

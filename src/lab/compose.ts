@@ -5,6 +5,7 @@ import type { Checkout } from '../core/checkouts/model.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { readImageOverride } from '../core/manifest/image-override.ts';
 import type { ShareServer } from '../core/shares/model.ts';
+import type { SshConfigPorts } from '../engine/guests/guest-access.ts';
 import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
 import { realPath } from '../host/files/fs.ts';
 import { createManifestFiles, createNewFiles } from '../host/files/inputs.ts';
@@ -27,7 +28,6 @@ import {
   packageRoot,
   type ReadOnlyPorts,
 } from './environment.ts';
-import type { SshConfigPorts } from './guest-access.ts';
 import { version } from './version.ts';
 
 export { findDependencyDirectories, findProjectFiles, readProjectFiles } from '../host/files/project-files.ts';

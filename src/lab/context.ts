@@ -1,10 +1,10 @@
 // The context of an operation: everything that it needs and that cannot be part of a request.
 import { type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { RecordedEvent } from '../core/state/model.ts';
+import type { GuestAccess, NodeOutput, SshConfigPorts } from '../engine/guests/guest-access.ts';
 import type { ListedVm } from '../ports/backend.ts';
 import type { StateStore } from '../ports/state.ts';
 import type { Environment, LabPorts, ReadOnlyPorts, SelectedLab } from './environment.ts';
-import type { GuestAccess, NodeOutput, SshConfigPorts } from './guest-access.ts';
 
 /** Ports are built on demand. They carry the caller's event sink, approver and streams. */
 export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'signal'> {
@@ -106,4 +106,9 @@ function withRead(store: StateStore, read: StateStore['read']): StateStore {
       return typeof member === 'function' ? member.bind(target) : member;
     },
   });
+}
+
+/** A caller that receives the output as it arrives gets none in the report. */
+export function outputOptions({ signal, onOutput }: OperationContext) {
+  return onOutput === undefined ? { signal } : { signal, onOutput, maxOutputCharacters: 0 };
 }

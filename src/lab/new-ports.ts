@@ -1,8 +1,8 @@
 // Prints the addresses that `vm_auto_ports` opens during a session.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PortForward } from '../core/spec/spec.ts';
+import type { GuestAccess } from '../engine/guests/guest-access.ts';
 import type { GuestTarget } from '../ports/guest.ts';
-import type { GuestAccess } from './guest-access.ts';
 
 /** Outlasts a trivial command, which then asks nothing. On a server, the question would take a process. */
 const startDelayMs = 300;

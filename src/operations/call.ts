@@ -2,6 +2,7 @@
 import type { Result } from '../core/errors/result.ts';
 import type { OperationContext } from '../lab/context.ts';
 import type { ValueOf } from './implement.ts';
+import type { CallContext } from './other-operations.ts';
 import { type Family, type Joined, specs } from './specs.ts';
 
 /** A command loads only its own family. */
@@ -28,11 +29,8 @@ export type RequestOf<Name extends OperationName> = Parameters<Work[Name]>[0] & 
 export type ResultOf<Name extends OperationName> = ValueOf<Work[Name]>;
 
 /** The mapped type lets a caller that is generic in the name keep the request and the result together. */
-type Operations = {
-  readonly [Name in OperationName]: (
-    request: RequestOf<Name>,
-    context: OperationContext,
-  ) => Promise<Result<ResultOf<Name>>>;
+type Operations<Context = OperationContext> = {
+  readonly [Name in OperationName]: (request: RequestOf<Name>, context: Context) => Promise<Result<ResultOf<Name>>>;
 };
 
 /** Runs each operation on this machine, whatever the context says. */
@@ -45,7 +43,7 @@ export const operations = callingThrough((name, request, context) =>
 
 async function runLocally(name: OperationName, request: never, context: OperationContext): Promise<Result<unknown>> {
   const { work } = await families[specs[name].family]();
-  return (work as Operations)[name](request, context);
+  return (work as Operations<CallContext>)[name](request, { ...context, operations });
 }
 
 function callingThrough(run: typeof runLocally): Operations {

@@ -1,5 +1,6 @@
-// The types of arguments and options, the traits of operations, and the function that declares an operation with them.
-// Specs import nothing else, so that every layer, and the library in its user's process, can read them.
+// The types of arguments and options, the common sets of traits, and the function that declares an operation with them.
+// Specs load nothing else, so that the library can read them in its user's process.
+import type { Traits } from '../core/commands/traits.ts';
 
 /** An argument or an option. Its key in the spec is its name in the request and in the library, and gives its flag. */
 export interface Field<T = unknown> {
@@ -130,49 +131,6 @@ export function internal<T>(initial: T): Field<T> {
   return { initial };
 }
 
-export interface Traits {
-  /**
-   * - `optional` accepts a name that no lab has.
-   * - `incidental` also works where nothing selects a lab.
-   * - `unused` acts on a machine, whichever lab is selected.
-   */
-  readonly lab: 'required' | 'optional' | 'incidental' | 'unused';
-  /**
-   * - `host`: images, packages, the lab registry or the user's configuration.
-   * - `guest`: whatever the user does in a session.
-   * - `lab`: the lab's state or disks.
-   * - `nodes`: like `lab`, and also the set of nodes or their ports, so the SSH configuration is updated afterwards.
-   */
-  readonly changes: 'nothing' | 'host' | 'guest' | 'lab' | 'nodes';
-  /** It can discard disk data. */
-  readonly discards?: boolean;
-  /** How much it reads of the manifest in `-f`. Only with `files` may a server ask for the files and secrets of its steps. */
-  readonly manifest?: 'definitions' | 'files' | undefined;
-  /** Where it runs for a remote lab. With `both`, the client has its own part in `remote/operations.ts`. */
-  readonly runsOn: 'client' | 'server' | 'both';
-  /** The field of the request that names a large file on the client. */
-  readonly transfer?: { readonly direction: 'upload' | 'download'; readonly field: string };
-  /** Absent if the history never has an operation of this name. */
-  readonly history?: HistoryTraits | undefined;
-  /** The command that errors name, if it is not the operation's own name. */
-  readonly reportedAs?: string;
-  /** Whether it saves what the selection has found, such as a moved project. By default, every change does. */
-  readonly updatesRegistry?: boolean;
-  /** It registers the selected lab if that is new. */
-  readonly createsLab?: true;
-  /** A note names the labs that the user may have meant: those of an earlier directory, or also others if there is no lab. */
-  readonly pointsOut?: 'earlier labs' | 'missing lab';
-}
-
-interface HistoryTraits {
-  /** It stops VMs anyway, so it can take over an interrupted start or stop. */
-  readonly stopsVms: boolean;
-  /** An argument that the history does not record, and without which the command cannot be repeated. */
-  readonly omits: 'disk' | 'other side' | null;
-}
-
-const recorded = { stopsVms: false, omits: null } as const;
-
 export const query = { lab: 'required', changes: 'nothing', runsOn: 'server' } as const;
 export const hostQuery = { ...query, lab: 'unused' } as const;
 export const hostChange = { ...hostQuery, changes: 'host' } as const;
@@ -181,11 +139,8 @@ export const clientChange = { ...clientQuery, changes: 'host' } as const;
 export const session = { ...query, changes: 'guest', runsOn: 'both' } as const;
 export const sharedQuery = { ...query, runsOn: 'both' } as const;
 export const labChange = { ...query, changes: 'lab' } as const;
-export const recordedChange = { ...labChange, history: recorded } as const;
-export const copy = { ...labChange, history: { ...recorded, omits: 'other side' } } as const;
-export const nodeChange = { ...recordedChange, changes: 'nodes' } as const;
-export const stoppingChange = { ...nodeChange, history: { ...recorded, stopsVms: true } } as const;
-export const discardingChange = { ...stoppingChange, discards: true } as const;
+export const nodeChange = { ...labChange, changes: 'nodes' } as const;
+export const discardingChange = { ...nodeChange, discards: true } as const;
 export const upload = { direction: 'upload', field: 'file' } as const;
 
 /** The facts of a command line that belong to no command. A call of the library has none of them. */
@@ -202,7 +157,7 @@ export type Rule<Request> = (request: Request, line: LineFacts) => string | fals
 
 /** It may add the traits on which no type depends. */
 interface Definition<Arguments extends Fields, Options extends Fields>
-  extends Partial<Omit<Traits, 'changes' | 'runsOn' | 'history'>> {
+  extends Partial<Omit<Traits, 'changes' | 'runsOn'>> {
   /** One line, for `--help`. An operation without it is no command. */
   readonly summary?: string;
   /** Additional text for the command's own help page. */
@@ -237,4 +192,9 @@ export function defineOperation<
   definition: Definition<Arguments, Options>,
 ): Own & { readonly arguments: Arguments; readonly options: Options } {
   return { arguments: {} as Arguments, options: {} as Options, ...traits, ...definition };
+}
+
+/** Without its dashes. */
+export function flagOf(key: string, { long }: Field): string {
+  return long ?? key.replaceAll(/[A-Z]/gu, (letter) => `-${letter.toLowerCase()}`);
 }

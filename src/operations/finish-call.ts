@@ -46,6 +46,6 @@ async function releaseName({ selected, env }: OperationContext, isNew: boolean):
 async function finishLocally(command: string, context: OperationContext): Promise<readonly Failure[]> {
   const ports = context.sshConfigPorts();
   if (!ports.ok) return [];
-  const { refreshSshConfig } = await import('./access/guests.ts');
+  const { refreshSshConfig } = await import('../engine/guests/guests.ts');
   return refreshSshConfig(ports.value, { command, config: userSshConfig(context.env).path });
 }

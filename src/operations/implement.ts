@@ -1,9 +1,10 @@
 // Turns the functions of a family into operations, which complete and check their requests as the specs say.
 import { ok, type Result, usageError } from '../core/errors/result.ts';
 import type { OperationReport } from '../core/report/reports.ts';
-import { type OperationContext, readingStateOnce, withPorts } from '../lab/context.ts';
+import { readingStateOnce, withPorts } from '../lab/context.ts';
 import type { LabPorts } from '../lab/environment.ts';
 import { selectNode, selectNodes } from '../lab/node-selection.ts';
+import type { CallContext, ChangeResult } from './other-operations.ts';
 import {
   type CallName,
   completeRequest,
@@ -14,22 +15,15 @@ import {
   specs,
 } from './specs.ts';
 
-/** The result of an operation that runs transitions. */
-export interface ChangeResult {
-  readonly report: OperationReport;
-  /** The requested nodes with groups expanded, or null for all nodes. */
-  readonly scope: readonly string[] | null;
-}
-
 type Plain = {
-  readonly [Name in CallName]?: (request: OptionsOf<Name>, context: OperationContext) => Promise<Result<unknown>>;
+  readonly [Name in CallName]?: (request: OptionsOf<Name>, context: CallContext) => Promise<Result<unknown>>;
 };
 
 type InLab<Value> = {
   readonly [Name in CallName]?: (
     ports: LabPorts,
     request: LabRequest<Name>,
-    context: OperationContext,
+    context: CallContext,
   ) => Promise<Result<Value>>;
 };
 
@@ -41,12 +35,12 @@ export type ValueOf<Work> = Work extends (...args: never[]) => infer Outcome
 type Operations<Table, Value = never> = {
   readonly [Name in keyof Table & CallName]: (
     request: InputOf<Name>,
-    context: OperationContext,
+    context: CallContext,
   ) => Promise<Result<[Value] extends [never] ? ValueOf<Table[Name]> : Value>>;
 };
 
 type Request = Readonly<Record<string, unknown>> & Pick<Partial<OptionsOf<'start'>>, 'nodes'>;
-type LabWork<Value> = (ports: LabPorts, request: Request, context: OperationContext) => Promise<Result<Value>>;
+type LabWork<Value> = (ports: LabPorts, request: Request, context: CallContext) => Promise<Result<Value>>;
 
 /** For functions that build the ports they need. */
 export function plain<Table extends Plain>(table: Table): Operations<Table> {
@@ -71,11 +65,11 @@ export function changingLab<Table extends InLab<OperationReport>>(table: Table):
 /** The specs have typed both sides of the table, so its entries need no types here. */
 function implement(
   table: object,
-  adapt: (name: CallName, work: never) => (request: Request, context: OperationContext) => Promise<Result<unknown>>,
+  adapt: (name: CallName, work: never) => (request: Request, context: CallContext) => Promise<Result<unknown>>,
 ): never {
   const entries = (Object.entries(table) as [CallName, never][]).map(([name, work]) => {
     const { fields } = specs[name];
-    const run = async (input: never, context: OperationContext): Promise<Result<unknown>> => {
+    const run = async (input: never, context: CallContext): Promise<Result<unknown>> => {
       const request: Record<string, unknown> = completeRequest(name, input);
       if (fields['dryRun']?.selects === 'preview') {
         if (request['dryRun'] === true && !name.endsWith(' preview'))
@@ -94,8 +88,8 @@ function implement(
 function withLab<Value>(name: CallName, work: LabWork<Value>) {
   const { changes, fields, reportedAs: command = name } = specs[name];
   const names = fields['node']?.names;
-  return async ({ nodes, ...request }: Request, caller: OperationContext): Promise<Result<Value>> => {
-    const context = changes === 'nothing' || changes === 'guest' ? readingStateOnce(caller) : caller;
+  return async ({ nodes, ...request }: Request, caller: CallContext): Promise<Result<Value>> => {
+    const context = changes === 'nothing' || changes === 'guest' ? { ...caller, ...readingStateOnce(caller) } : caller;
     const scope = await selectNodes({ nodes }, context);
     if (!scope.ok) return scope;
     const resolved = { ...request, scope: scope.value, signal: context.signal };

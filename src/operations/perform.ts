@@ -40,7 +40,9 @@ export async function render<Name extends OperationName>(
   context: ViewContext,
 ): Promise<FinalOutcome> {
   const view: View<Name> | undefined = (await families[specs[name].family]()).views[name];
-  return view?.(result, completeRequest(name, request as never), context) ?? success({ json: result, text: '' });
+  return (
+    view?.(result, completeRequest(name, request as never), context as never) ?? success({ json: result, text: '' })
+  );
 }
 
 export function viewContext(command: OperationName, caller: Caller): ViewContext {

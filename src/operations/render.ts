@@ -1,9 +1,9 @@
 // The types of the views, which turn the result of an operation into the text and the JSON of the CLI and the library.
+import type { CommandRequest, RepeatableCommand } from '../core/commands/lines.ts';
 import type { OperationContext } from '../lab/context.ts';
 import { type FinalOutcome, operationOutcome, success, type SuggestionContext } from '../ui/outcomes.ts';
 import type { OperationName, ResultOf } from './call.ts';
-import type { CommandRequest } from './command-line.ts';
-import type { ChangeResult } from './implement.ts';
+import type { ChangeResult } from './other-operations.ts';
 import type { OptionsOf } from './specs.ts';
 
 export interface Caller extends OperationContext, Pick<SuggestionContext, 'commandOptions'> {
@@ -18,10 +18,15 @@ export interface ViewContext extends Caller, SuggestionContext {
   readonly command: OperationName;
 }
 
+/** The context of a command whose failure suggests it again. */
+export interface ChangeViewContext extends Omit<ViewContext, 'command'> {
+  readonly command: RepeatableCommand & OperationName;
+}
+
 export type View<Name extends OperationName> = (
   result: ResultOf<Name>,
   request: OptionsOf<Name>,
-  context: ViewContext,
+  context: Name extends RepeatableCommand ? ChangeViewContext : ViewContext,
 ) => FinalOutcome | Promise<FinalOutcome>;
 
 /** Without a view, the result is the JSON, and there is no text. */
@@ -40,7 +45,7 @@ export function withText<Value, Request>(
 export function changeView(
   { report, scope }: ChangeResult,
   options: CommandRequest,
-  context: ViewContext,
+  context: ChangeViewContext,
 ): Promise<FinalOutcome> {
   return operationOutcome(context.command, report, { ...context, arguments: scope ?? [], options });
 }

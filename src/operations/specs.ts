@@ -2,7 +2,7 @@
 import { accessSpecs } from './access/spec.ts';
 import { applySpecs } from './apply/spec.ts';
 import { copySpecs } from './copies/spec.ts';
-import type { Fields, LineFacts, NoFields, Spec, Traits, Values } from './define.ts';
+import type { Fields, LineFacts, NoFields, Spec, Values } from './define.ts';
 import { diskSpecs } from './disk/spec.ts';
 import { faultSpecs } from './fault/spec.ts';
 import { hostSpecs } from './host/spec.ts';
@@ -96,7 +96,7 @@ function listSpecs(): Readonly<Record<CallName, ListedSpec>> {
       const listed = { group, ...spec, name, family, fields: { ...spec.arguments, ...spec.options } };
       all[name] = listed;
       if (spec.options?.['dryRun']?.selects !== 'preview') continue;
-      const readOnly = { changes: 'nothing', discards: false, history: undefined, summary: undefined };
+      const readOnly = { changes: 'nothing', discards: false, summary: undefined };
       all[`${name} preview`] = { ...listed, ...readOnly, name: `${name} preview`, reportedAs: name };
     }
   }
@@ -109,10 +109,6 @@ export function isCallName(text: string): text is CallName {
 
 export function readsManifest(name: CallName): boolean {
   return specs[name].manifest !== undefined;
-}
-
-export function historyOf(name: NameWith<{ history: object }>): NonNullable<Traits['history']> {
-  return (specs as unknown as Declared)[name].history;
 }
 
 /** Gives the omitted fields their initial values, and drops whatever is no field. */

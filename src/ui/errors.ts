@@ -1,12 +1,12 @@
 // Renders failures, and the commands suggested to resolve them, as text and JSON.
 import { oneLine, shellQuote } from '../core/base/text.ts';
+import { manifestPosition, takesManifest } from '../core/commands/lines.ts';
 import { type DescribedFailure, describeFailure } from '../core/errors/catalog.ts';
 import type { FailureClass, NextCommand } from '../core/errors/classes.ts';
 import { orderSuggestions } from '../core/errors/hints.ts';
 import { failureTexts } from '../core/errors/reasons.ts';
 import { affectedNodes, type Failure } from '../core/errors/result.ts';
 import type { FailedCommand } from '../core/state/step-status.ts';
-import { type CallName, isCallName, readsManifest } from '../operations/specs.ts';
 import type { Terminal } from './format.ts';
 
 /** One failure in JSON output. */
@@ -151,7 +151,7 @@ export function formatCommand(next: NextCommand, options: InvocationOptions): st
 
 /** The words of `formatCommand` after the program's name. */
 export function commandArguments(next: NextCommand, options: InvocationOptions): readonly string[] {
-  const nameLength = commandOf(next)?.split(' ').length ?? 1;
+  const nameLength = manifestPosition(next) ?? 1;
   const own = next.includes('--') ? next.slice(0, next.indexOf('--')) : next;
   // A command that names its own lab needs no other.
   const program = own.includes('--lab') || own.includes('--home') ? [] : labArguments(options);
@@ -169,14 +169,4 @@ export function commandArguments(next: NextCommand, options: InvocationOptions):
 function labArguments({ home, lab = null }: Pick<InvocationOptions, 'home' | 'lab'>): string[] {
   if (home !== null) return ['--home', home];
   return lab === null ? [] : ['--lab', lab];
-}
-
-/** Whether the command accepts `-f`. Other commands work from the state alone. */
-export function takesManifest(next: NextCommand): boolean {
-  const command = commandOf(next);
-  return command !== undefined && readsManifest(command);
-}
-
-function commandOf(next: NextCommand): CallName | undefined {
-  return [2, 1].map((length) => next.slice(0, length).join(' ')).find(isCallName);
 }

@@ -1,4 +1,11 @@
 // The outcome of a call in the forms that the CLI and the library present, with the commands to suggest next.
+import {
+  commandLine,
+  type CommandRequest,
+  type RepeatableCommand,
+  takesManifest,
+  withoutApproval,
+} from '../core/commands/lines.ts';
 import { needsAnotherDisk } from '../core/errors/boot.ts';
 import { describeFailure } from '../core/errors/catalog.ts';
 import type { NextCommand } from '../core/errors/classes.ts';
@@ -8,15 +15,7 @@ import type { ManifestOptions } from '../core/manifest/loaded.ts';
 import type { OperationReport } from '../core/report/reports.ts';
 import { finishRecreateCommands, finishWithUp } from '../core/report/unfinished-recreate.ts';
 import type { SelectedLab } from '../lab/environment.ts';
-import { commandLine, type CommandRequest, withoutApproval } from '../operations/command-line.ts';
-import type { CallName } from '../operations/specs.ts';
-import {
-  commandFailureJson,
-  type CommandFailureJson,
-  formatCommand,
-  type InvocationOptions,
-  takesManifest,
-} from './errors.ts';
+import { commandFailureJson, type CommandFailureJson, formatCommand, type InvocationOptions } from './errors.ts';
 import { operationJson, operationText } from './status.ts';
 import { suggestedByWarnings } from './warnings.ts';
 
@@ -109,7 +108,7 @@ export function failedOutcomeJson(outcome: FailedOutcome, options: InvocationOpt
 
 /** Converts the report of a change to an outcome, with a retry command if it is incomplete. */
 export async function operationOutcome(
-  command: CallName,
+  command: RepeatableCommand,
   report: OperationReport,
   context: ReportContext,
 ): Promise<FinalOutcome> {
@@ -155,7 +154,11 @@ export async function operationOutcome(
 }
 
 /** Returns the commands that resume only the unfinished work, in order. */
-export function retryCommands(command: CallName, report: OperationReport, repeated: Repeated): readonly NextCommand[] {
+export function retryCommands(
+  command: RepeatableCommand,
+  report: OperationReport,
+  repeated: Repeated,
+): readonly NextCommand[] {
   if (report.status === 'complete') return [];
   // Repeating the restore would undo the repair of a lock-out.
   const isLockedOut = lockoutOf(report.failures.map((each) => each.failure)) !== undefined;
@@ -168,7 +171,7 @@ export function retryCommands(command: CallName, report: OperationReport, repeat
   return finishRecreateCommands(report.remainder, request, { mayHaveSteps: report.provisioning !== undefined });
 }
 
-function retryCommand(command: CallName, report: OperationReport, asked: CommandRequest): NextCommand {
+function retryCommand(command: RepeatableCommand, report: OperationReport, asked: CommandRequest): NextCommand {
   // For `up`, the cache serves only an empty lab.
   const isTooLate = command === 'up' && report.nodes.some(({ state }) => state !== 'destroyed');
   const request = asked.cache === true && isTooLate ? { ...asked, cache: undefined } : asked;
@@ -239,7 +242,7 @@ function retryManifest({ commandOptions: { file }, savedManifest }: ReportContex
 }
 
 /** Names the lab and its server in the JSON of `status` and `plan`. */
-export function withLabDetails(outcome: FinalOutcome, command: CallName, lab: SelectedLab): FinalOutcome {
+export function withLabDetails(outcome: FinalOutcome, command: string, lab: SelectedLab): FinalOutcome {
   if (outcome.kind === 'failed' || (command !== 'status' && command !== 'plan')) return outcome;
   const { name, remote } = lab;
   const place = { ...(name !== null && { lab: name }), ...(remote !== undefined && { server: remote.server }) };

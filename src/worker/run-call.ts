@@ -4,11 +4,11 @@ import type { DisplayEvent, Event } from '../core/events.ts';
 import { repeatedImage } from '../core/manifest/image-override.ts';
 import type { Environment } from '../lab/environment.ts';
 import { chooseLab } from '../lab/selection/selection.ts';
+import { withLabAdvice } from '../operations/advice.ts';
 import { finishCall } from '../operations/finish-call.ts';
-import { withLabAdvice } from '../operations/labs/advice.ts';
 import { openContext } from '../operations/open-context.ts';
 import { perform, suggestionContext } from '../operations/perform.ts';
-import { readsManifest } from '../operations/specs.ts';
+import { readsManifest, specs } from '../operations/specs.ts';
 import type { OperationCall, WorkerReply, WorkerRequest } from '../operations/worker-protocol.ts';
 import { commandFailureJson } from '../ui/errors.ts';
 import { failedOutcomeJson, failureOptions, withLabDetails } from '../ui/outcomes.ts';
@@ -27,7 +27,7 @@ export function runCall(request: CallRequest, client: Client): Promise<WorkerRep
 /** Selects the lab that `up` would use, and writes nothing. */
 async function select({ cwd, home, lab, remote, file }: CallRequest): Promise<WorkerReply> {
   const query = { env: process.env, cwd, home, lab, remote, file: file ?? null };
-  const choice = await chooseLab({ ...query, command: 'up', dryRun: true });
+  const choice = await chooseLab({ ...query, command: specs.up, dryRun: true });
   return choice.ok ? { kind: 'result', json: choice.value.lab } : failed(choice.failures);
 }
 
@@ -51,7 +51,7 @@ async function run(
   };
   const choice = await chooseLab({
     ...location,
-    command,
+    command: specs[command],
     lab,
     opened: request.opened,
     remote,

@@ -7,8 +7,6 @@ import { mapStrings } from '../core/base/text.ts';
 import { fail, failure, ok, type Result } from '../core/errors/result.ts';
 import { readyLine } from '../core/remote/scripts.ts';
 import { composeState, labRegistry, signalJobs } from '../lab/compose.ts';
-import { localOperations } from '../operations/call.ts';
-import { describeException } from '../operations/open-context.ts';
 import {
   type ChunkSource,
   hasRequestedLock,
@@ -18,14 +16,16 @@ import {
   serverLabDirectory,
   withChunkSource,
   withTransferDirectory,
-} from '../operations/remote/adapters.ts';
+} from '../lab/remote/adapters.ts';
 import {
   type ClientFunctions,
   type ServerCall,
   type ServerFunctions,
   silenceLimitMs,
   type Transfer,
-} from '../operations/remote/protocol.ts';
+} from '../lab/remote/protocol.ts';
+import { localOperations, type OperationName } from '../operations/call.ts';
+import { describeException } from '../operations/open-context.ts';
 import { abandonCall, abandoned } from './abandon.ts';
 import { CallerLink } from './caller-link.ts';
 import { ask, type ClientSession, openClientContext } from './client-context.ts';
@@ -44,7 +44,7 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
   const caller = new CallerLink(input);
   const statePorts = (lab: string) => composeState({ env, cwd: process.cwd(), home: serverLabDirectory(env, lab) });
   let running: Promise<unknown> = Promise.resolve();
-  const functions: ServerFunctions = {
+  const functions: ServerFunctions<OperationName> = {
     run(call) {
       const result = caller
         .awaitOperation(run(call, session))
@@ -96,7 +96,7 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
   await running;
 }
 
-async function run(call: ServerCall, session: Session): Promise<Result<unknown>> {
+async function run(call: ServerCall<OperationName>, session: Session): Promise<Result<unknown>> {
   const home = serverLabDirectory(process.env, call.lab);
   const { transfer } = call;
   if (transfer === null)
@@ -106,7 +106,7 @@ async function run(call: ServerCall, session: Session): Promise<Result<unknown>>
 
 /** Runs the operation on a temporary file, which the user sees under its path on the client. */
 async function runWithFile(
-  call: ServerCall,
+  call: ServerCall<OperationName>,
   transfer: Transfer & { readonly home: string; readonly directory: string },
   session: Session,
 ): Promise<Result<unknown>> {

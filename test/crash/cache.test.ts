@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { frozenFiles } from '../../src/core/copy/model.ts';
 import { failure } from '../../src/core/errors/result.ts';
-import { destroy } from '../../src/operations/nodes/destroy.ts';
+import { destroy } from '../../src/engine/lifecycle/destroy.ts';
 import { modelBudgetFile, modelTemplateBytes } from '../fakes/model-templates.ts';
 import { cachedUp, labWithTemplate, withTimes } from '../unit/engine/cached-lab.ts';
 import { lab, reasonsOf, stateRequest, valueOf } from '../unit/engine/lab.ts';

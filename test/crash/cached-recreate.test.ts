@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { stop } from '../../src/operations/nodes/lifecycle.ts';
+import { stop } from '../../src/engine/lifecycle/lifecycle.ts';
 import { cachedRecreate, cachedUp, withTimes } from '../unit/engine/cached-lab.ts';
 import { lab, reasonsOf, stateRequest, valueOf } from '../unit/engine/lab.ts';
 import { apply, statuses, withSteps } from '../unit/engine/provision/steps-lab.ts';

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import type { LabState } from '../../src/core/state/model.ts';
 import { allResources } from '../../src/core/state/resources.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
-import { converge } from '../../src/operations/apply/converge.ts';
-import { destroy } from '../../src/operations/nodes/destroy.ts';
+import { converge } from '../../src/engine/converge/converge.ts';
+import { destroy } from '../../src/engine/lifecycle/destroy.ts';
 import { bringUp, lab, type Lab, stateRequest, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';
 import { killedLabs } from './model/killed-labs.ts';
 

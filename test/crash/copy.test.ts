@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../src/operations/apply/converge.ts';
+import { converge } from '../../src/engine/converge/converge.ts';
 import { byTier } from '../setup/tiers.ts';
 import { copyInto, otherLab, sendFrozen } from '../unit/engine/copy.ts';
 import { bringUp, lab, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { describeFailure } from '../../src/core/errors/catalog.ts';
 import type { OperationReport } from '../../src/core/report/reports.ts';
 import type { Result } from '../../src/core/errors/result.ts';
-import { converge } from '../../src/operations/apply/converge.ts';
+import { converge } from '../../src/engine/converge/converge.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { byTier } from '../setup/tiers.ts';
 import { bringUp, type Lab, lab, oneNode, reasonsOf, upRequest } from '../unit/engine/lab.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../src/operations/apply/converge.ts';
+import { converge } from '../../src/engine/converge/converge.ts';
 import type { EnginePorts } from '../../src/engine/runtime/ports.ts';
 import { bringUp, lab, twoNodes, upRequest, valueOf } from '../unit/engine/lab.ts';
 import { modelPorts } from '../fakes/model-ports.ts';

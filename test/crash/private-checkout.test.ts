@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { withoutWritableShares } from '../../src/core/checkouts/model.ts';
 import { fail, failure, ok } from '../../src/core/errors/result.ts';
-import { startCopy } from '../../src/operations/copies/copy.ts';
+import { startCopy } from '../../src/engine/copies/copy.ts';
 import { checkoutCall, commitsIn, withCommits } from '../fakes/model-checkouts.ts';
 import { sha256 } from '../fakes/model-ports.ts';
 import { type ModelCli, modelCli } from '../unit/cli/model-cli.ts';

@@ -1,8 +1,8 @@
 // `up --from` is killed at each point of its work on the source, and at each point of its work on the new lab.
 import { expect, test } from 'vitest';
-import { copyForManifest } from '../../src/operations/copies/up-from.ts';
-import { converge } from '../../src/operations/apply/converge.ts';
-import { start, stop, suspend } from '../../src/operations/nodes/lifecycle.ts';
+import { copyForManifest } from '../../src/engine/copies/up-from.ts';
+import { converge } from '../../src/engine/converge/converge.ts';
+import { start, stop, suspend } from '../../src/engine/lifecycle/lifecycle.ts';
 import { frozenDirectory, otherLab } from '../unit/engine/copy.ts';
 import { bringUp, lab, oneNode, stateRequest, upRequest, valueOf } from '../unit/engine/lab.ts';
 import { firstRows } from '../setup/tiers.ts';

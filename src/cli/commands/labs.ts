@@ -1,11 +1,11 @@
 import { displaySize } from '../../core/base/text.ts';
 import { plainCommand } from '../../core/errors/catalog.ts';
 import { remoteLabsDirectory } from '../../core/remote/record.ts';
+import { attachServer } from '../../lab/remote/registry.ts';
 import { attachCommandFor, noServer } from '../../lab/selection/selection.ts';
 import { resolvePath } from '../../lab/working-directory.ts';
 import { attachLab, forgetLab } from '../../operations/labs/attach.ts';
 import { type LabSummary, listLabs } from '../../operations/labs/list.ts';
-import { attachServer } from '../../operations/remote/registry.ts';
 import { formatTable, type Terminal } from '../../ui/format.ts';
 import { success } from '../../ui/outcomes.ts';
 import type { HandWritten } from '../command.ts';

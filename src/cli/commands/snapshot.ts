@@ -1,5 +1,5 @@
+import { commandLine, withoutApproval } from '../../core/commands/lines.ts';
 import { operations } from '../../operations/call.ts';
-import { commandLine, withoutApproval } from '../../operations/command-line.ts';
 import { perform } from '../../operations/perform.ts';
 import type { OptionsOf } from '../../operations/specs.ts';
 import { formatCommand } from '../../ui/errors.ts';

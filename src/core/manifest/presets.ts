@@ -1,9 +1,8 @@
 // The starter manifests that `paddock init` writes.
-import type { PresetName } from '../../operations/apply/spec.ts';
 import { bytesPerUnit, formatSize } from '../spec/units.ts';
 import type { ToolStep } from './project-tools.ts';
 
-const presets = { web, single, meta: single, dual, trio, full } satisfies Record<PresetName, unknown>;
+const presets = { web, single, meta: single, dual, trio, full };
 
 const { MiB, GiB } = bytesPerUnit;
 
@@ -20,7 +19,7 @@ export interface PresetSettings {
 export const miniImage = 'local-mini';
 
 /** The manifest that `init` writes. */
-export function presetManifest(name: PresetName, settings: PresetSettings = settingsFor(miniImage)): string {
+export function presetManifest(name: keyof typeof presets, settings: PresetSettings = settingsFor(miniImage)): string {
   return presets[name](settings);
 }
 

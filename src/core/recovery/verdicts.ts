@@ -1,7 +1,7 @@
 // Recovers an interrupted operation: classifies each unfinished step from evidence, and then records the verdicts.
 // Recovery changes only the state, never a VM or its files.
-import { historyOf } from '../../operations/specs.ts';
 import { type Instant, unreachable, type Uuid } from '../base/primitives.ts';
+import { historyTraits } from '../commands/traits.ts';
 import type { UnknownStatusReason } from '../errors/engine.ts';
 import type { ActionKind, MutatingCommand } from '../plan/actions.ts';
 import { type RecoveryRule, stepKinds } from '../plan/step-kinds.ts';
@@ -214,7 +214,7 @@ function mayClose({ step, verdict, evidence }: ClassifiedStep, { by, interrupted
       // The guest may be shutting down right now. A start would see it running and wrongly succeed.
       const { recovery } = stepKinds[step.action.kind];
       const mayBeStopping = recovery === 'stops_vm' || recovery === 'starts_vm';
-      return !mayBeStopping || historyOf(by).stopsVms || by === interrupted;
+      return !mayBeStopping || historyTraits[by].stopsVms || by === interrupted;
     }
     default:
       return true;

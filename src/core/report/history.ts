@@ -1,7 +1,7 @@
 // Reports past and interrupted operations, with the commands that repeat or finish them.
-import { commandLine, type CommandRequest } from '../../operations/command-line.ts';
-import { historyOf, readsManifest } from '../../operations/specs.ts';
 import { type Instant, unreachable } from '../base/primitives.ts';
+import { commandLine, type CommandRequest, takesManifest } from '../commands/lines.ts';
+import { historyTraits } from '../commands/traits.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import { type MutatingCommand, noNode } from '../plan/actions.ts';
 import { compareEnvelope } from '../plan/diff.ts';
@@ -110,8 +110,8 @@ function commandAfterVerdict(context: RecoveryContext): readonly string[] | null
 /** Operations record neither mount paths nor the other side of a copy, so such commands point to a listing. */
 function retryCommand(context: RecoveryContext): readonly string[] {
   const { command } = context.operation;
-  if (historyOf(command).omits === 'disk') return ['disk', 'list'];
-  if (historyOf(command).omits === 'other side') return ['status'];
+  if (historyTraits[command].omits === 'disk') return ['disk', 'list'];
+  if (historyTraits[command].omits === 'other side') return ['status'];
   // `purge` takes no node arguments.
   return command === 'purge' || context.classified.step.action.node === noNode ? [command] : resumeCommand(context);
 }
@@ -138,7 +138,7 @@ interface RecoveryContext {
  */
 export function finishPowerChangeCommand(operation: Operation, steps: readonly StepRecord[]): readonly string[] {
   const nodes = [...new Set(steps.map(({ action }) => action.node))];
-  if (historyOf(operation.command).omits !== null) return ['stop', ...nodes];
+  if (historyTraits[operation.command].omits !== null) return ['stop', ...nodes];
   const onlyStops = steps.every(({ action }) => stepKinds[action.kind].recovery === 'stops_vm');
   return operation.command === 'recreate' && onlyStops ? ['stop', ...nodes] : originalCommand(operation, nodes);
 }
@@ -203,9 +203,9 @@ function pastStep({ id, action, state, startedAt, endedAt, error }: StepRecord):
 /** Names the nodes explicitly, so that nodes added later are not affected. */
 function repeatCommand({ operation, inputs }: ArchivedOperation): readonly string[] | null {
   const { command, scope } = operation;
-  if (historyOf(command).omits !== null) return null;
+  if (historyTraits[command].omits !== null) return null;
   if (command === 'purge') return scope.length === 0 ? null : [command];
-  const manifestArgs = readsManifest(command) && inputs !== null ? ['-f', inputs] : [];
+  const manifestArgs = takesManifest(command.split(' ')) && inputs !== null ? ['-f', inputs] : [];
   if (operation.manifest?.image !== undefined) manifestArgs.push('--image', operation.manifest.image);
   // A scoped recreate is refused if lab-wide settings changed.
   const isWhole = command === 'recreate' && operation.asked?.whole === true;

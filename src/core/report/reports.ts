@@ -1,4 +1,5 @@
 // The results that commands return. Field names are public JSON keys.
+import type { PlaybookReport } from '../ansible/playbook-report.ts';
 import type { Instant, NodeName, Uuid } from '../base/primitives.ts';
 import type { CheckoutWork } from '../checkouts/work.ts';
 import type { NextCommand } from '../errors/classes.ts';
@@ -8,7 +9,6 @@ import type { Refusal } from '../network/refusals.ts';
 import type { ActionKind } from '../plan/actions.ts';
 import type { Outcome } from '../plan/model.ts';
 import type { StepStatus } from '../provision/model.ts';
-import type { PlaybookReport } from '../ansible/playbook-report.ts';
 import type { Evidence, StepEvidence } from '../recovery/evidence.ts';
 import type { Verdict } from '../recovery/verdicts.ts';
 import type { NeededTool } from '../spec/host-tools.ts';
@@ -16,12 +16,12 @@ import type { ShareSpec } from '../spec/spec.ts';
 import type { VmExitKind } from '../spec/vm.ts';
 import type { OperationStatus, RetainedDisk } from '../state/model.ts';
 import type { NetworkFault } from '../state/network-faults.ts';
-import type { OrphanedNode, OrphanedDisk } from '../state/orphans.ts';
+import type { OrphanedDisk, OrphanedNode } from '../state/orphans.ts';
 import type { SizeProgress } from '../state/resize.ts';
 import type { FailedCommand, StepState } from '../state/step-status.ts';
+import type { VmFault } from '../state/vm-faults.ts';
 import type { Warning } from '../warnings/catalog.ts';
 import type { RecreateRemainder } from './unfinished-recreate.ts';
-import type { VmFault } from '../state/vm-faults.ts';
 
 /** A report as it appears in JSON, where warnings are messages. */
 export type WithWarningText<Report extends { readonly nodes: readonly object[] }> = Omit<
@@ -467,4 +467,16 @@ export function adoptedNothing({ damaged, adopted, retained }: AdoptReport): boo
 export interface FaultReport {
   readonly nodes: readonly { readonly name: NodeName; readonly faults: readonly VmFault[] }[];
   readonly network: Pick<NetworkReport, 'faults'>;
+}
+
+/** Field names are public JSON keys. */
+export interface Summary {
+  readonly state: LabStatus;
+  readonly nodes: readonly { readonly name: string; readonly state: string }[];
+  readonly diskBytes: number;
+  readonly note: string | null;
+  /** Present if a private checkout has work that the host lacks, or may have. */
+  readonly hasUnfetchedWork?: true;
+  /** Present if that is only assumed, for example because a guest has not answered in time. */
+  readonly isWorkUnknown?: true;
 }

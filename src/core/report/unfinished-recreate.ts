@@ -1,6 +1,6 @@
 // The work that an interrupted or failed recreate has left, and the commands that finish it.
-import { commandLine, type CommandRequest } from '../../operations/command-line.ts';
 import type { NodeName } from '../base/primitives.ts';
+import { commandLine, type CommandRequest } from '../commands/lines.ts';
 import type { NextCommand } from '../errors/classes.ts';
 import type { LabState, Operation, RetainedDisk } from '../state/model.ts';
 

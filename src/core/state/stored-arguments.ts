@@ -1,5 +1,5 @@
 // Converts between a request and the part of it that is stored with its operation.
-import type { CommandRequest } from '../../operations/command-line.ts';
+import type { CommandRequest } from '../commands/lines.ts';
 import type { CommandArguments, CommandOption } from './model.ts';
 
 /** The field that each stored option stands for. In this order, the state lists the options of a command on nodes. */

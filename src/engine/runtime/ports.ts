@@ -7,7 +7,6 @@ import type { Provisioning } from '../../core/provision/model.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import type { NodeDisks } from '../../core/state/disks.ts';
 import type { LabState } from '../../core/state/model.ts';
-import type { LabRequest, OptionsOf } from '../../operations/specs.ts';
 import type { Hypervisor } from '../../ports/backend.ts';
 import type { Checkouts } from '../../ports/checkouts.ts';
 import type { FrozenFiles } from '../../ports/frozen.ts';
@@ -72,18 +71,21 @@ export interface BetweenSteps {
   readonly pause: (step: string, state: LabState) => Promise<void>;
 }
 
-/** Each belongs to only some of the commands that apply a plan. */
-type OwnPlannedOptions = Pick<
-  OptionsOf<'up'> & OptionsOf<'resize'> & OptionsOf<'reload'>,
-  'provision' | 'cache' | 'resetCorruptDisks' | 'restart' | 'shares'
->;
+/** The options of the commands that apply a plan. Their specs describe them. */
+interface PlannedOptions {
+  readonly expectPlan: string | null;
+  readonly wait: boolean;
+  readonly rollback: boolean;
+  readonly yes: boolean;
+  readonly provision?: boolean;
+  readonly cache?: boolean | undefined;
+  readonly resetCorruptDisks?: boolean;
+  readonly restart?: boolean;
+  readonly shares?: boolean;
+}
 
 /** A request for a command that applies a plan. The manifest is already parsed and resolved. */
-export interface PlannedRequest
-  extends RunOptions,
-    WorkDisposal,
-    Pick<OptionsOf<'up'>, 'expectPlan' | 'wait' | 'rollback' | 'yes'>,
-    Partial<OwnPlannedOptions> {
+export interface PlannedRequest extends RunOptions, WorkDisposal, PlannedOptions {
   readonly command: PlannedCommand;
   /** Null falls back to the applied specs. */
   readonly desired: ResolvedLab | null;
@@ -111,11 +113,17 @@ export interface WorkDisposal {
 }
 
 /** A request for a command that applies no manifest: `start`, `stop`, `restart`, `destroy` or `purge`. */
-export interface StateRequest
-  extends RunOptions,
-    WorkDisposal,
-    Pick<LabRequest<'destroy'>, 'scope' | 'force' | 'yes' | 'deletePersistent' | 'expectPlan'>,
-    Partial<Pick<OptionsOf<'destroy'> & OptionsOf<'resume'>, 'ignoreManifest' | 'wait' | 'keepClock' | 'setClock'>> {
+export interface StateRequest extends RunOptions, WorkDisposal {
+  /** Null for all nodes. */
+  readonly scope: readonly string[] | null;
+  readonly force: boolean;
+  readonly yes: boolean;
+  readonly deletePersistent: boolean;
+  readonly expectPlan: string | null;
+  readonly ignoreManifest?: boolean;
+  readonly wait?: boolean;
+  readonly keepClock?: boolean;
+  readonly setClock?: boolean;
   /** `destroy` only: the nodes of the manifest. A disk that they mark as persistent is kept, even before `up` records that. */
   readonly manifestNodes?: readonly NodeDisks[];
   /** The nodes that the manifest protects, even before `up` records that. */

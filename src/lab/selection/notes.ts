@@ -1,8 +1,8 @@
 // Tells the user when a project gets a lab, and when a command misses a lab that the user may expect.
 import { nearestName } from '../../core/base/text.ts';
+import type { Traits } from '../../core/commands/traits.ts';
 import { plainCommand } from '../../core/errors/catalog.ts';
 import { didYouMean } from '../../core/errors/hints.ts';
-import { type CallName, specs } from '../../operations/specs.ts';
 import { labRegistry } from '../compose-state.ts';
 import type { SelectedLab as Lab } from '../environment.ts';
 import { isInPlace, type Labs } from './records.ts';
@@ -10,7 +10,7 @@ import { isInPlace, type Labs } from './records.ts';
 const attach = (name: string, directory: string): string => plainCommand(['attach', name, directory]);
 
 /** `lab` is the selected lab, and `chosen` the same lab once the command has located and registered it. */
-export async function notesOnLabs(labs: Labs, command: CallName, lab: Lab, chosen: Lab): Promise<readonly string[]> {
+export async function notesOnLabs(labs: Labs, command: Traits, lab: Lab, chosen: Lab): Promise<readonly string[]> {
   const [name, directory] = [lab.name ?? '', lab.project ?? lab.newProject ?? ''];
   const notes: string[] = [];
   if (lab.project === null && chosen.project !== null) {
@@ -20,7 +20,7 @@ export async function notesOnLabs(labs: Labs, command: CallName, lab: Lab, chose
     notes.push(`created lab ${name} for ${directory}${caveat}`);
   }
   const names = labs.all.map((each) => each.name);
-  const { pointsOut, lab: need } = specs[command];
+  const { pointsOut, lab: need } = command;
   const isMissing = pointsOut === 'missing lab' && !names.includes(name) && !chosen.remote;
   if (isMissing && lab.selectedBy === 'name')
     notes.push(`note: no lab is named ${name}${didYouMean(nearestName(name, names))}`);

@@ -1,10 +1,10 @@
 // Chooses the lab for a call. Every command and library call starts here, and no other file of the directory is imported from outside.
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import type { Traits } from '../../core/commands/traits.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { Event } from '../../core/events.ts';
 import { readImageOverride } from '../../core/manifest/image-override.ts';
-import { type CallName, readsManifest, specs } from '../../operations/specs.ts';
 import type { LabLocation, SelectedLab } from '../environment.ts';
 import { completeRecords, registerLab, rememberServer, requireClaimable } from './claims.ts';
 import { notesOnLabs } from './notes.ts';
@@ -29,7 +29,7 @@ export { type LabQuery, selectLab } from './rule.ts';
 export { attachCommandFor, locateLab, noServer, otherRemoteLabs, requestedServer } from './server.ts';
 
 interface LabRequest extends LabQuery {
-  readonly command: CallName;
+  readonly command: Traits & { readonly name: string };
   /** The command line as it was typed, without the program's name. */
   readonly words?: readonly string[];
   /** The value of `--remote`. */
@@ -46,8 +46,8 @@ export interface LabChoice {
 
 /** Selects the lab and its machine. A command that creates nodes also registers a new lab. */
 export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>> {
-  const { command, env, cwd, words = [command] } = request;
-  const { changes, discards, lab: need, createsLab, updatesRegistry = changes !== 'nothing' } = specs[command];
+  const { command, env, cwd, words = [command.name] } = request;
+  const { changes, discards, lab: need, createsLab, updatesRegistry = changes !== 'nothing' } = command;
   const server = requestedServer(request.remote, env);
   if (!server.ok) return server;
   const override = readImageOverride(env);
@@ -65,7 +65,9 @@ export async function chooseLab(request: LabRequest): Promise<Result<LabChoice>>
   if (mayWrite) await labs.saveFindings();
   if (mayWrite && changes !== 'guest') await completeRecords(labs, lab);
   if (lab.selectedBy === 'nothing' && need !== 'unused' && need !== 'incidental')
-    return fail(failure('lab_not_selected', { cwd, labs: labs.all, words, needsManifest: readsManifest(command) }));
+    return fail(
+      failure('lab_not_selected', { cwd, labs: labs.all, words, needsManifest: command.manifest !== undefined }),
+    );
   const located = await locateLab(lab, { server: server.value, env, ignoresLab: need === 'unused' });
   const chosen = mayWrite && createsLab && located.ok ? await claim(labs, located.value, query) : located;
   if (!chosen.ok) return chosen;

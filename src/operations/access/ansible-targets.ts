@@ -10,16 +10,16 @@ import type { ProvisionedHost } from '../../core/provision/model.ts';
 import { isRunning } from '../../core/provision/progress.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import { guestSshPorts } from '../../core/state/ssh-ports.ts';
+import { findNodes, prepareLogins } from '../../engine/guests/guests.ts';
 import { catchUpClock } from '../../engine/inspect/clocks.ts';
 import { checkAfterRun } from '../../engine/inspect/failed-units.ts';
 import { filteredNodes } from '../../engine/inspect/network.ts';
 import { registrationStatus } from '../../engine/inspect/state.ts';
 import { observeNodes } from '../../engine/inspect/vms.ts';
+import { type Containment, requireContained } from '../../engine/provision/containment.ts';
 import { sshEndpoint } from '../../engine/runtime/context.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { AnsibleTargets } from '../../ports/provision.ts';
-import { type Containment, requireContained } from '../apply/internet.ts';
-import { findNodes, prepareLogins } from './guests.ts';
 
 export interface TargetQuery {
   readonly command: string;

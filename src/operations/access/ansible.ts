@@ -11,6 +11,8 @@ import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import { type Refusal, refusedSince } from '../../core/network/refusals.ts';
 import { forwardsAgent } from '../../core/spec/sessions.ts';
 import { warning } from '../../core/warnings/catalog.ts';
+import { findRefused, type NetworkLog } from '../../engine/guests/network-log.ts';
+import { maxCapturedCharacters, OutputTail } from '../../engine/guests/scripts.ts';
 import { announceLostHandlers, trackHandlers } from '../../engine/provision/lost-handlers.ts';
 import { findAgent } from '../../lab/agent.ts';
 import { readMarker } from '../../lab/ansible/rehearsal.ts';
@@ -19,10 +21,8 @@ import { type OperationContext, withPorts } from '../../lab/context.ts';
 import type { LabPorts } from '../../lab/environment.ts';
 import { findManifestPath } from '../../lab/manifest.ts';
 import type { AnsibleCommand } from '../../ports/provision.ts';
-import { findRefused, type NetworkLog } from '../inspect/logs.ts';
 import { findSubject, type LabQueries } from './ansible-subject.ts';
 import { checkGuests, findTargets, type PlayedNodes } from './ansible-targets.ts';
-import { maxCapturedCharacters, OutputTail } from './exec.ts';
 
 export interface AnsibleRequest {
   readonly file?: string | null | undefined;

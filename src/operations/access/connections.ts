@@ -4,15 +4,21 @@ import { ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath, type LabHost, type SshConfigHost } from '../../core/guest/ssh.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { LabState } from '../../core/state/model.ts';
+import type { SshConfigPorts } from '../../engine/guests/guest-access.ts';
+import {
+  labHosts,
+  type LabSshConfig,
+  renderLabSshConfig,
+  sshConfigHosts,
+  type SshConfigUse,
+} from '../../engine/guests/guests.ts';
 import { readStateOrLastValid } from '../../engine/inspect/orphans.ts';
 import { failWithoutLab } from '../../engine/runtime/mutation.ts';
 import type { OperationContext } from '../../lab/context.ts';
-import type { SshConfigPorts } from '../../lab/guest-access.ts';
 import { lastManifestPath, loadManifest, readExtraHosts } from '../../lab/manifest.ts';
 import { userSshConfig } from '../../lab/user-ssh-config.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { InputOf, OptionsOf } from '../specs.ts';
-import { labHosts, type LabSshConfig, renderLabSshConfig, sshConfigHosts, type SshConfigUse } from './guests.ts';
 
 export interface ConfigRequest {
   /** The absolute path of the file to edit. */

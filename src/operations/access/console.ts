@@ -1,12 +1,12 @@
 // Connects the caller's streams to the serial console or the root shell of a node.
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { vmRefusals } from '../../core/plan/vm-conditions.ts';
+import { findVm } from '../../engine/guests/guests.ts';
 import { type OperationContext, readingStateOnce, withPorts } from '../../lab/context.ts';
 import type { LabPorts } from '../../lab/environment.ts';
 import { selectNode } from '../../lab/node-selection.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { ShellMode } from '../../ports/root-shell.ts';
-import { findVm } from './guests.ts';
 
 const interruptedStatus = 130;
 const brokenPipeStatus = 141;

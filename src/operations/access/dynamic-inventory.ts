@@ -10,9 +10,10 @@ import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLa
 import { lastManifestPath, loadManifest } from '../../lab/manifest.ts';
 import { chooseLab } from '../../lab/selection/selection.ts';
 import { rejectOnStall } from '../../lab/stall.ts';
+import { withLabAdvice } from '../advice.ts';
 import { operations } from '../call.ts';
-import { withLabAdvice } from '../labs/advice.ts';
 import { describeException, openContext } from '../open-context.ts';
+import { specs } from '../specs.ts';
 import { ansibleHosts } from './connections.ts';
 
 export interface InventoryReport {
@@ -42,7 +43,7 @@ async function readHosts(caller: Caller): Promise<InventoryReport> {
     home: null,
     lab: null,
     remote: null,
-    command: 'ansible hosts',
+    command: specs['ansible hosts'],
   });
   if (!choice.ok) return blockAll(choice.failures);
   const selected = choice.value.lab;

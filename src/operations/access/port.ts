@@ -7,12 +7,12 @@ import { chosenPorts, isAutomatic, onChosenPort } from '../../core/state/host-po
 import type { NodeRecord } from '../../core/state/model.ts';
 import { activeForwards, parseForward } from '../../core/state/queries.ts';
 import { warning } from '../../core/warnings/catalog.ts';
+import { findNode, findNodes } from '../../engine/guests/guests.ts';
 import { autoForwards, findAutoPorts, warnAboutLostPorts } from '../../engine/inspect/forwards.ts';
 import { vmTarget } from '../../engine/runtime/context.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import { reviveService } from '../../engine/runtime/service-repair.ts';
 import { awaitAutoPorts } from '../../engine/shares/watchers.ts';
-import { findNode, findNodes } from './guests.ts';
 
 interface PortQuery {
   readonly node: string | null;

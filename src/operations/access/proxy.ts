@@ -1,7 +1,7 @@
 // `proxy`: keeps a SOCKS proxy into the lab open while its nodes come and go. Takes no lock.
 import { fail, failure, type Failure, ok, type Reason, type Result } from '../../core/errors/result.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import type { GuestAccess, LabOverview } from '../../lab/guest-access.ts';
+import type { GuestAccess, LabOverview } from '../../engine/guests/guest-access.ts';
 
 interface LabProxyRequest {
   /** Null tries the control node, then the others. */

@@ -9,17 +9,17 @@ import { sshErrorStatus } from '../../core/guest/ssh.ts';
 import type { ProvisionReport } from '../../core/report/reports.ts';
 import { requireProtected } from '../../core/shares/upkeep.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import { type OperationContext, readingStateOnce, withPorts } from '../../lab/context.ts';
+import type { GuestAccess, NodeQuery } from '../../engine/guests/guest-access.ts';
+import { localGuestAccess } from '../../engine/guests/guests.ts';
+import { captureCommand, type CapturedOutput, execOnNodes } from '../../engine/guests/scripts.ts';
+import { type OperationContext, outputOptions, readingStateOnce, withPorts } from '../../lab/context.ts';
 import type { LabPorts } from '../../lab/environment.ts';
-import type { GuestAccess, NodeQuery } from '../../lab/guest-access.ts';
 import { withNewPorts } from '../../lab/new-ports.ts';
 import { selectOptionalNode } from '../../lab/node-selection.ts';
 import { withLogin } from '../../lab/session-defaults.ts';
 import { forUserSession, withAgent, withAgentOption } from '../../lab/user-session.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import type { InputOf, LabRequest } from '../specs.ts';
-import { captureCommand, type CapturedOutput, execOnNodes, outputOptions } from './exec.ts';
-import { localGuestAccess } from './guests.ts';
 
 /** A login has succeeded or timed out within this time, even under software emulation. */
 const loginWindowMs = 40_000;
@@ -226,7 +226,7 @@ async function checkDestination(
   { recursive }: { readonly recursive: boolean },
 ): Promise<Result<unknown>> {
   if (direction === 'to_node') return ok(null);
-  const { requireNotAboveLab, requireOutsideLab } = await import('../disk/read.ts');
+  const { requireNotAboveLab, requireOutsideLab } = await import('../../engine/preflight/destinations.ts');
   const targets = sources.map((source) => join(destination, basename(source)));
   const checked = await requireOutsideLab(ports, [destination, ...targets]);
   // A recursive copy merges into existing directories, which may contain the lab directory.

@@ -1,6 +1,7 @@
 // Asks before a manifest that a guest may have edited gives a lab more of the host than the user has accepted in any lab
 // of its repository.
 import { isAtOrBelow } from '../../core/base/paths.ts';
+import { commandLine, type CommandRequest, type RepeatableCommand } from '../../core/commands/lines.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import {
@@ -16,13 +17,11 @@ import type { OperationContext } from '../../lab/context.ts';
 import type { LabPorts } from '../../lab/environment.ts';
 import type { AppliedSpecs } from '../../lab/manifest.ts';
 import { labsOfOtherCheckouts } from '../../lab/selection/selection.ts';
-import { commandLine, type CommandRequest } from '../command-line.ts';
-import type { CallName } from '../specs.ts';
 import { acceptedByLab, readLabAccess, resolveAccess, type Wanted } from './lab-access.ts';
 import { readRepositoryAccess, removeReplacedRecords, type RepositoryAccess } from './repository-access.ts';
 
 interface Application<Manifest = LoadedManifest> {
-  readonly command: CallName;
+  readonly command: RepeatableCommand;
   readonly request: CommandRequest & { readonly nodes?: readonly string[] | null | undefined };
   readonly manifest: Manifest;
   readonly context: OperationContext;
@@ -92,7 +91,7 @@ async function findRelatives({ request: { fromLab }, context }: Application): Pr
   const homes = others.map(({ home }) => home);
   if (typeof fromLab !== 'string') return homes;
   // The copy reports a source that cannot be read.
-  const source = await (await import('../copies/source-lab.ts')).readSource(fromLab, context);
+  const source = await (await import('../../lab/source-lab.ts')).readSource(fromLab, context);
   return source.ok ? [source.value.layout.home, ...homes] : homes;
 }
 

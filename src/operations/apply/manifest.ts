@@ -12,6 +12,8 @@ import type { OperationReport } from '../../core/report/reports.ts';
 import { has9pShares } from '../../core/shares/model.ts';
 import { describeMissingMmap } from '../../core/shares/semantics.ts';
 import { labPaths } from '../../core/state/paths.ts';
+import { converge, type Prefetch, previewRecreate, startPrefetch } from '../../engine/converge/converge.ts';
+import { provisionSteps } from '../../engine/converge/provision.ts';
 import { requireWorkdirs } from '../../engine/inspect/mounts.ts';
 import type { Preview } from '../../engine/runtime/mutation.ts';
 import type { PlannedRequest } from '../../engine/runtime/ports.ts';
@@ -25,11 +27,9 @@ import { requireProjectShares } from '../../lab/moved-shares.ts';
 import { selectNodes } from '../../lab/node-selection.ts';
 import { requireNothingPending } from '../../lab/pending-protection.ts';
 import { loadProvisioning, readProvisioning, readSteps } from '../../lab/provisioning.ts';
-import type { ChangeResult } from '../implement.ts';
+import type { ChangeResult } from '../other-operations.ts';
 import type { OptionsOf } from '../specs.ts';
-import { converge, type Prefetch, previewRecreate, startPrefetch } from './converge.ts';
 import { withAcceptedAccess } from './host-access.ts';
-import { provisionSteps } from './provision.ts';
 
 type ApplyRequest = OptionsOf<'resize'> | OptionsOf<'reload'> | OptionsOf<'up'> | Omit<OptionsOf<'recreate'>, 'dryRun'>;
 
@@ -113,10 +113,10 @@ async function applyManifest(
   if (!planned.ok) return planned;
   let report: Result<OperationReport>;
   if (fromLab !== null) {
-    const { convergeFrom } = await import('../copies/source-lab.ts');
+    const { convergeFrom } = await import('./from-lab.ts');
     report = await convergeFrom(fromLab, ports, planned.value, context);
   } else if (isCached(application)) {
-    const { convergeWithCache } = await import('../copies/cached-up.ts');
+    const { convergeWithCache } = await import('./cache/cached-up.ts');
     const request = { ...planned.value, readSteps: () => readSteps(ports, manifest, context.env) };
     report = await convergeWithCache(ports, request, prefetch);
   } else {

@@ -30,6 +30,7 @@ import { formatForward } from '../../core/state/queries.ts';
 import { describeWarning, type Warning, warning } from '../../core/warnings/catalog.ts';
 import { findYieldingForwards } from '../../engine/assess/host-ports.ts';
 import { addPreflightBlockers } from '../../engine/assess/plan-blockers.ts';
+import { computePlan, withStartAdvice } from '../../engine/converge/compute-plan.ts';
 import { requireCurrentState, requireDisksRegistered, requireRegistered } from '../../engine/inspect/orphans.ts';
 import type { PlanCheckPorts } from '../../engine/preflight/findings.ts';
 import { findMissingImages } from '../../engine/preflight/images.ts';
@@ -40,7 +41,6 @@ import { requireUntrackedGuestDirs, withMmapShares } from '../../lab/guest-dirs.
 import { withImageUrls } from '../../lab/hosted-images.ts';
 import { type AppliedSpecs, loadManifestOrApplied, type ProtectionRequest } from '../../lab/manifest.ts';
 import { loadProvisioning, readSteps } from '../../lab/provisioning.ts';
-import { computePlan, withStartAdvice } from './compute-plan.ts';
 
 interface PlanOptions extends ManifestLocation, ProtectionRequest {
   /** The names of the nodes or groups to plan, or null for all nodes. */
@@ -93,7 +93,9 @@ export async function planLab(
   if (!provisioning.ok) return provisioning;
   const compared = { desired, source, sha256: ports.identifiers.sha256 };
   // The code that copies labs stays out of the start-up of a plain plan.
-  const copy = from ? await (await import('../copies/up-from.ts')).checkSource(from, ports, compared) : ok(null);
+  const copy = from
+    ? await (await import('../../engine/copies/up-from.ts')).checkSource(from, ports, compared)
+    : ok(null);
   if (!copy.ok) return copy;
   const plan = computePlan(ports, {
     desired,
@@ -137,7 +139,7 @@ export async function planLab(
   if (cache === undefined || !(forUp || forRebuild)) return ok(result);
   const cachePorts = await cache.ports();
   if (!cachePorts.ok) return cachePorts;
-  const { planCache, planRebuild } = await import('../copies/cache-plan.ts');
+  const { planCache, planRebuild } = await import('./cache/plan.ts');
   const request = {
     plan: result.plan,
     state: labState,

@@ -12,7 +12,6 @@ import {
   negatable,
   nodeChange,
   query,
-  stoppingChange,
   text,
   toggle,
   types,
@@ -34,7 +33,6 @@ import {
 } from '../fields.ts';
 
 export const presetNames = ['web', 'single', 'meta', 'dual', 'trio', 'full'] as const;
-export type PresetName = (typeof presetNames)[number];
 
 /** `dev` describes the caller's checkout, so it has no fixed manifest. */
 export const initPresets: readonly string[] = ['dev', ...presetNames];
@@ -232,7 +230,7 @@ export const applySpecs = {
     /** `script` is an absolute path, or `-` for stdin. */
     options: { nodes, script: internal('-'), timeoutSeconds: internal(3600), sudo: internal(false), parallel },
   }),
-  reload: defineOperation(stoppingChange, {
+  reload: defineOperation(nodeChange, {
     manifest: 'files',
     summary: 'Restart nodes to apply manifest changes, such as a new disk',
     details:

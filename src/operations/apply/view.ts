@@ -1,9 +1,9 @@
+import type { CommandRequest } from '../../core/commands/lines.ts';
 import { foldNotices, formatNotice, type Notice } from '../../core/manifest/diagnostics.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { type FinalOutcome, operationOutcome, type Output, success } from '../../ui/outcomes.ts';
 import { planJson, planText, validateJson, validateText } from '../../ui/plan.ts';
-import type { CommandRequest } from '../command-line.ts';
-import { findingsExit, previewView, type ViewContext, type Views } from '../render.ts';
+import { type ChangeViewContext, findingsExit, previewView, type ViewContext, type Views } from '../render.ts';
 import type { Applied } from './manifest.ts';
 import type { Planned } from './work.ts';
 
@@ -41,7 +41,7 @@ export function planOutcome(
 async function appliedView(
   { report, scope, savedManifest, notices }: Applied,
   options: CommandRequest,
-  context: ViewContext,
+  context: ChangeViewContext,
 ): Promise<FinalOutcome> {
   const outcome = await operationOutcome(context.command, report, {
     ...context,
@@ -53,7 +53,11 @@ async function appliedView(
   return withNotices(outcome, notices, []);
 }
 
-async function creationView(applied: Applied, request: CommandRequest, context: ViewContext): Promise<FinalOutcome> {
+async function creationView(
+  applied: Applied,
+  request: CommandRequest,
+  context: ChangeViewContext,
+): Promise<FinalOutcome> {
   const outcome = await appliedView(applied, request, context);
   if (context.isRemedy || outcome.kind !== 'result') return outcome;
   return { ...outcome, text: [outcome.text, ...accessHints(applied, context)].join('\n') };

@@ -6,7 +6,7 @@ import type { PlanSource } from '../../core/plan/model.ts';
 import type { MissingImage } from '../../core/report/schemas.ts';
 import { requireCopyable } from '../../engine/checkouts/copyable.ts';
 import type { PlanCheckPorts } from '../../engine/preflight/findings.ts';
-import { type OperationContext, withPorts } from '../../lab/context.ts';
+import { type OperationContext, outputOptions, withPorts } from '../../lab/context.ts';
 import type { ReadOnlyPorts } from '../../lab/environment.ts';
 import { withImageUrls } from '../../lab/hosted-images.ts';
 import { loadManifest } from '../../lab/manifest.ts';
@@ -43,7 +43,7 @@ export const work = {
     async 'provision --script'(ports, request, context) {
       const script = await ports.scripts.read(request.script, request.signal);
       if (!script.ok) return script;
-      const { outputOptions, provision } = await import('../access/exec.ts');
+      const { provision } = await import('../../engine/guests/scripts.ts');
       return provision(ports, { ...request, script: script.value, ...outputOptions(context) });
     },
   }),
@@ -95,7 +95,7 @@ async function plan(
   if (!ports.ok) return ports;
   const { planLab } = await import('./plan.ts');
   const source =
-    fromLab === null ? ok(undefined) : await (await import('../copies/source-lab.ts')).readSource(fromLab, context);
+    fromLab === null ? ok(undefined) : await (await import('../../lab/source-lab.ts')).readSource(fromLab, context);
   if (!source.ok) return source;
   const planned = await planLab(ports.value, {
     file,

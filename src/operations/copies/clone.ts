@@ -7,11 +7,11 @@ import { hasWritableShare } from '../../core/shares/access.ts';
 import type { LabState } from '../../core/state/model.ts';
 import { findManifests } from '../../engine/checkouts/copy.ts';
 import { requireCopyable } from '../../engine/checkouts/copyable.ts';
+import { createCopy, type LabCopyRequest, startCopy } from '../../engine/copies/copy.ts';
+import { freezeLab } from '../../engine/copies/freeze.ts';
 import { requireState } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { LabRequest } from '../specs.ts';
-import { createCopy, type LabCopyRequest, startCopy } from './copy.ts';
-import { freezeLab } from './freeze.ts';
 
 const command = 'clone';
 

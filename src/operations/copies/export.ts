@@ -8,16 +8,16 @@ import { fail, failure, type Failure, ok, type Result } from '../../core/errors/
 import { pendingGuestUpdates } from '../../core/guest/pending.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { warning } from '../../core/warnings/catalog.ts';
+import { converge } from '../../engine/converge/converge.ts';
+import { mayBeCommitted } from '../../engine/copies/committed-images.ts';
+import { freezeLab } from '../../engine/copies/freeze.ts';
 import { observeNodes, requireVms } from '../../engine/inspect/vms.ts';
+import { requireOutsideLab } from '../../engine/preflight/destinations.ts';
 import { withLock } from '../../engine/runtime/lock.ts';
 import { recoverInterrupted } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts, RunOptions } from '../../engine/runtime/ports.ts';
 import type { Archives, ArchiveTransfer } from '../../ports/archives.ts';
-import { converge } from '../apply/converge.ts';
-import { requireOutsideLab } from '../disk/read.ts';
-import { mayBeCommitted } from '../image/commit.ts';
 import type { LabRequest } from '../specs.ts';
-import { freezeLab } from './freeze.ts';
 
 type ExportPorts = EnginePorts & { readonly archives: Archives };
 

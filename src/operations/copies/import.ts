@@ -6,12 +6,12 @@ import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
+import { createCopy, requireCopyTarget, startCopy } from '../../engine/copies/copy.ts';
 import { firmwareMissing } from '../../engine/inspect/firmware.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { Archives, ArchiveTransfer } from '../../ports/archives.ts';
 import type { HostFeatures } from '../../ports/backend.ts';
 import type { LabRequest } from '../specs.ts';
-import { createCopy, requireCopyTarget, startCopy } from './copy.ts';
 
 type ImportPorts = EnginePorts & { readonly archives: Archives };
 

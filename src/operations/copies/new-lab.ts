@@ -1,10 +1,10 @@
 // Opens and registers the lab that a clone or an import fills.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { removeIfEmpty, requireCopyTarget } from '../../engine/copies/copy.ts';
 import { labRegistry } from '../../lab/compose.ts';
 import type { OperationContext } from '../../lab/context.ts';
 import type { LabPorts, SelectedLab } from '../../lab/environment.ts';
 import { readLabs } from '../../lab/selection/selection.ts';
-import { removeIfEmpty, requireCopyTarget } from './copy.ts';
 
 export interface NewLab {
   readonly name: string;

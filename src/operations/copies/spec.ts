@@ -1,16 +1,5 @@
 // The operations that copy a lab: into a new lab, or through an archive to another user or host.
-import {
-  copy,
-  defineOperation,
-  flag,
-  labChange,
-  negatable,
-  parsed,
-  Problem,
-  required,
-  text,
-  upload,
-} from '../define.ts';
+import { defineOperation, flag, labChange, negatable, parsed, Problem, required, text, upload } from '../define.ts';
 import { parallel } from '../fields.ts';
 
 const archive = (description: string) =>
@@ -28,7 +17,7 @@ export type CloneTarget =
 
 export const copySpecs = {
   clone: defineOperation(
-    { ...copy, runsOn: 'both' },
+    { ...labChange, runsOn: 'both' },
     {
       summary: 'Copy the lab, with its running programs, into a new lab',
       details:
@@ -47,7 +36,7 @@ export const copySpecs = {
       showsProgress: true,
     },
   ),
-  export: defineOperation(copy, {
+  export: defineOperation(labChange, {
     transfer: { direction: 'download', field: 'file' },
     summary: "Write the lab's disks and node definitions to an archive",
     details:
@@ -62,7 +51,7 @@ export const copySpecs = {
     showsProgress: true,
   }),
   import: defineOperation(
-    { ...copy, lab: 'optional', changes: 'nodes', runsOn: 'both', transfer: upload },
+    { ...labChange, lab: 'optional', changes: 'nodes', runsOn: 'both', transfer: upload },
     {
       summary: 'Create a lab from an archive and start it',
       details: 'Name the new lab with --lab. It needs no manifest and no image, and gets its own keys and host ports.',

@@ -8,12 +8,12 @@ import type { OperationContext } from '../../lab/context.ts';
 import { labAt, type LabPorts } from '../../lab/environment.ts';
 import { loadManifest } from '../../lab/manifest.ts';
 import { findProject, readLabs } from '../../lab/selection/selection.ts';
-import type { ChangeResult } from '../implement.ts';
+import { withOwnEvents } from '../../lab/source-lab.ts';
+import type { ChangeResult } from '../other-operations.ts';
 import type { LabRequest } from '../specs.ts';
 import { cloneLab } from './clone.ts';
 import { importLab, type ImportReport } from './import.ts';
 import { type NewLab, thisMachine, withNewLab } from './new-lab.ts';
-import type { CloneTarget } from './spec.ts';
 
 export interface Cloned extends ChangeResult {
   /** The lab directory of the clone. */
@@ -47,19 +47,6 @@ export async function cloneInto(
   const home = 'home' in target ? target.home : join(dirname(source.layout.home), target.sibling);
   const ports = await context.contextOf(labAt(home)).ports();
   return ports.ok ? fill(ports.value) : ports;
-}
-
-/** The commands in the warnings and failures of a second lab must not act on the selected lab. */
-export function withOwnEvents(ports: LabPorts, target: CloneTarget, { env }: OperationContext): LabPorts {
-  // A server does not know the lab's name on the client.
-  if ('sibling' in target) return ports;
-  // --lab would conflict with PADDOCK_HOME.
-  const lab = 'name' in target && env['PADDOCK_HOME'] === undefined ? target.name : null;
-  const about = { lab, home: lab === null ? ports.layout.home : null };
-  const emit: LabPorts['events']['emit'] = (event) => {
-    ports.events.emit(event.kind === 'warning' || event.kind === 'node_failed' ? { ...event, about } : event);
-  };
-  return { ...ports, events: { emit } };
 }
 
 export async function importInto(

@@ -1,9 +1,9 @@
 import { ok } from '../../core/errors/result.ts';
 import { runsOnControl } from '../../core/provision/trees.ts';
+import { removeIfEmpty } from '../../engine/copies/copy.ts';
 import { findRehearsal } from '../../lab/ansible/rehearsal.ts';
 import { lastManifestPath, loadManifest } from '../../lab/manifest.ts';
 import { inLab } from '../implement.ts';
-import { removeIfEmpty } from './copy.ts';
 import { exportLab } from './export.ts';
 import { cloneInto, importInto } from './targets.ts';
 

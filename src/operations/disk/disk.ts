@@ -1,6 +1,7 @@
 // The commands that change a data disk: `disk restore`, `disk delete-snapshot` and `disk delete`.
 import type { Instant, NodeName, Uuid } from '../../core/base/primitives.ts';
 import { displaySize } from '../../core/base/text.ts';
+import { commandLine, confirmedCommandLine } from '../../core/commands/lines.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Reason, type Result } from '../../core/errors/result.ts';
 import type { ImageInfo, ImageSnapshot } from '../../core/image/facts.ts';
@@ -52,7 +53,6 @@ import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import { announceFailures, nodeReport, operationReport } from '../../engine/runtime/report.ts';
 import type { StateSession } from '../../engine/runtime/state-session.ts';
 import { inspectRootDisk } from '../../engine/steps/disks.ts';
-import { commandLine, confirmedCommandLine } from '../command-line.ts';
 import type { LabRequest } from '../specs.ts';
 
 export type DiskRequest = LabRequest<'disk restore'> & ManifestProtection;

@@ -1,5 +1,6 @@
 // The `disk import` command, which replaces the contents of a stopped node's disk with those of a file.
 import { displaySize } from '../../core/base/text.ts';
+import { discardingCommandLine } from '../../core/commands/lines.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { DiskFileInfo, ImageInfo } from '../../core/image/facts.ts';
 import { type AuthorizedImport, authorizeImport, importAction } from '../../core/plan/authorize-disk.ts';
@@ -15,7 +16,6 @@ import { WorkGuard } from '../../engine/checkouts/guard.ts';
 import { isDiskTruncated, readModificationTimes } from '../../engine/inspect/disks.ts';
 import type { Preview } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
-import { discardingCommandLine } from '../command-line.ts';
 import type { LabRequest } from '../specs.ts';
 import {
   type DiskChange,

@@ -1,4 +1,4 @@
-// The read-only disk commands, `disk list` and `disk export`, and the checks on where users may save copies.
+// The read-only disk commands, `disk list` and `disk export`.
 import pLimit from 'p-limit';
 import { describeFailures, markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
@@ -12,6 +12,7 @@ import type { LabState, NodeRecord, RetainedDisk } from '../../core/state/model.
 import { labDirectories } from '../../core/state/paths.ts';
 import { allDisks } from '../../core/state/resources.ts';
 import { readBestEffortState } from '../../engine/inspect/state.ts';
+import { requireOutsideLab } from '../../engine/preflight/destinations.ts';
 import { failWithoutLab } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { ExportRequest } from '../../ports/backend.ts';
@@ -164,29 +165,4 @@ async function checkReadable(
   if (snapshot === null) return ok({ snapshot, bases });
   const found = findSnapshot(image.value.snapshots, snapshot, disk);
   return found.ok ? ok({ snapshot: found.value.name, bases }) : found;
-}
-
-/**
- * Rejects destinations inside the lab directory. A copy there could block a purge, be deleted with the lab, or overwrite
- * a key or the state.
- */
-export async function requireOutsideLab(
-  { home, layout }: Pick<EnginePorts, 'home' | 'layout'>,
-  destinations: readonly string[],
-): Promise<Result<void>> {
-  for (const path of destinations) {
-    if (await home.contains(path)) return fail(failure('path_in_home', { path, home: layout.home }));
-  }
-  return ok(undefined);
-}
-
-/** Rejects the destinations of a recursive copy that contain the lab directory, which the copy could overwrite. */
-export async function requireNotAboveLab(
-  { home, layout }: Pick<EnginePorts, 'home' | 'layout'>,
-  directories: readonly string[],
-): Promise<Result<void>> {
-  for (const path of directories) {
-    if (await home.isInside(path)) return fail(failure('path_above_home', { path, home: layout.home }));
-  }
-  return ok(undefined);
 }

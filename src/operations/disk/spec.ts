@@ -4,7 +4,7 @@ import { anyDisk, discardWork, dryRun, node, yes } from '../fields.ts';
 
 const formats = ['qcow2', 'raw'] as const;
 
-const diskChange = { ...labChange, discards: true, history: { stopsVms: false, omits: 'disk' } } as const;
+const diskChange = { ...labChange, discards: true } as const;
 
 /** Accepts a trailing slash, and `root` for the root disk. */
 const mountPath = (given: string): string => (given === 'root' ? '/' : given.replace(/(?<=.)\/+$/u, ''));

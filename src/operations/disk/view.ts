@@ -2,8 +2,8 @@ import { displaySize } from '../../core/base/text.ts';
 import type { DiskListReport } from '../../core/report/schemas.ts';
 import { formatTable, formatTime, type Terminal } from '../../ui/format.ts';
 import { type FinalOutcome, operationOutcome } from '../../ui/outcomes.ts';
-import type { ChangeResult } from '../implement.ts';
-import { previewView, type ViewContext, type Views, withText } from '../render.ts';
+import type { ChangeResult } from '../other-operations.ts';
+import { type ChangeViewContext, previewView, type Views, withText } from '../render.ts';
 
 export const views: Views = {
   'disk list': withText((list, _request, { commandOptions }) => diskListText(list, commandOptions)),
@@ -22,7 +22,7 @@ export const views: Views = {
 function diskChangeView(
   { report, scope }: ChangeResult,
   operands: readonly string[],
-  context: ViewContext,
+  context: ChangeViewContext,
 ): Promise<FinalOutcome> {
   return operationOutcome(context.command, report, {
     ...context,

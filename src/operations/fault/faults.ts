@@ -13,12 +13,12 @@ import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { updateNode } from '../../core/state/nodes.ts';
 import type { VmFault } from '../../core/state/vm-faults.ts';
 import { observeNodes } from '../../engine/inspect/vms.ts';
+import { changeFaults } from '../../engine/network/faults.ts';
 import { holdLock, withLock } from '../../engine/runtime/lock.ts';
 import { recoverInterrupted, requireState } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { StateSession } from '../../engine/runtime/state-session.ts';
 import { applyVmFaults, removeVmFaults } from '../../engine/steps/vm-faults.ts';
-import { changeFaults } from '../network/faults.ts';
 import type { LabRequest } from '../specs.ts';
 
 type FaultRequest = LabRequest<'fault heal'>;

@@ -1,4 +1,5 @@
 // `setup` installs the packages that this host lacks.
+import { confirmedCommandLine } from '../../core/commands/lines.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
@@ -12,7 +13,6 @@ import {
 import { requireConfirmation } from '../../engine/runtime/confirmation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { HostPackages } from '../../ports/host.ts';
-import { confirmedCommandLine } from '../command-line.ts';
 import type { LabRequest } from '../specs.ts';
 
 interface SetupPorts extends EnginePorts {

@@ -4,12 +4,12 @@ import type { LoadedManifest, ManifestLocation } from '../../core/manifest/loade
 import type { BootReport } from '../../core/report/boot-check.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import type { OperationContext } from '../../lab/context.ts';
 import { bootCheckImage } from '../../lab/default-image.ts';
 import type { LabPorts } from '../../lab/environment.ts';
 import { isAbsentManifest, loadManifest } from '../../lab/manifest.ts';
 import { vagrantfileNameIn } from '../../lab/selection/selection.ts';
 import { inLab } from '../implement.ts';
+import type { CallContext } from '../other-operations.ts';
 import type { LabRequest } from '../specs.ts';
 import { removeAbandonedTrialLabs } from './boot-check/trial-lab.ts';
 import { doctor } from './doctor.ts';
@@ -28,7 +28,7 @@ export const work = inLab({
 async function checkBoot(
   ports: LabPorts,
   { image, timeoutSeconds }: LabRequest<'doctor --boot'>,
-  context: OperationContext,
+  context: CallContext,
 ): Promise<Result<BootReport>> {
   const manifest = await loadManifest(ports, { file: null, cwd: context.cwd });
   if (image === null && !manifest.ok && manifest.failures.some(({ reason }) => reason !== 'manifest_not_found'))
@@ -49,7 +49,7 @@ async function checkBoot(
 async function setUp(
   ports: LabPorts,
   request: LabRequest<'setup'>,
-  context: OperationContext,
+  context: CallContext,
 ): Promise<Result<SetUpHostReport>> {
   const manifest = await manifestForSetup(ports, { file: request.file, cwd: context.cwd });
   const projectArch = manifest?.desired.envelope.arch ?? 'native';

@@ -4,15 +4,15 @@ import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { StoredImage } from '../../core/image/records.ts';
 import { selectNodes } from '../../core/plan/desired.ts';
-import type { LabState, MachineRecord, NodeImage } from '../../core/state/model.ts';
+import type { LabState, MachineRecord } from '../../core/state/model.ts';
+import { originPrefix } from '../../engine/copies/committed-images.ts';
+import { freezeLab } from '../../engine/copies/freeze.ts';
 import { requireState } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import { orDiskFull } from '../../engine/steps/disk-full.ts';
-import { freezeLab } from '../copies/freeze.ts';
 import type { LabRequest } from '../specs.ts';
 
 const command = 'image commit';
-const originPrefix = 'committed from node ';
 
 /** A running node is paused while its disks are saved. A failure or a crash leaves no image. */
 export async function commitImage(
@@ -31,19 +31,6 @@ export async function commitImage(
     origin: `${originPrefix}${node}${snapshot === null ? '' : `, snapshot ${snapshot}`}`,
   };
   return ports.images.create(image, (directory) => writeRootDisk(ports, request, directory));
-}
-
-/** True if the image was made from a node, or is a local image that has left the cache and so cannot be checked. */
-export async function mayBeCommitted(
-  images: EnginePorts['images'],
-  { selector }: NodeImage,
-  arch: MachineRecord['arch'],
-): Promise<boolean> {
-  if (!selector.startsWith('local-')) return false;
-  const image = await images.resolve(selector, arch);
-  return image.ok
-    ? image.value.origin.startsWith(originPrefix)
-    : image.failures.some(({ reason }) => reason === 'image_unknown');
 }
 
 function findMachine(state: LabState, node: string): Result<MachineRecord> {

@@ -1,10 +1,10 @@
 // The operations on the image cache, which all labs of a host share.
 import {
-  copy,
   defineOperation,
   flag,
   hostChange,
   hostQuery,
+  labChange,
   list,
   parsed,
   Problem,
@@ -79,7 +79,7 @@ export const imageSpecs = {
     ],
     showsProgress: true,
   }),
-  'image commit': defineOperation(copy, {
+  'image commit': defineOperation(labChange, {
     summary: "Save a node's root disk as the image local-NAME",
     details: 'The node does not change. A node that is made from the image gets its own machine ID and keys.',
     arguments: { node, name: required(text('name', 'Name after local-')) },

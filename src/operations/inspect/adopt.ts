@@ -1,5 +1,6 @@
 // `recover --adopt`: rebuilds lost, damaged or outdated state from node.json files and running VMs.
 import { displaySize } from '../../core/base/text.ts';
+import { confirmedCommandLine } from '../../core/commands/lines.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, type FailureOf, ok, type Result } from '../../core/errors/result.ts';
 import type { CurrentPlan } from '../../core/plan/hash.ts';
@@ -31,7 +32,6 @@ import {
 import { fingerprintChange, requireConfirmation, requireUnchanged } from '../../engine/runtime/confirmation.ts';
 import { withLock } from '../../engine/runtime/lock.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
-import { confirmedCommandLine } from '../command-line.ts';
 import type { LabRequest } from '../specs.ts';
 
 type AdoptRequest = LabRequest<'adopt'>;

@@ -7,11 +7,11 @@ import { type SystemRecord, unreadSections } from '../../core/changes/record.ts'
 import type { ChangesReport, NodeChanges } from '../../core/changes/report.ts';
 import { all, fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { vmRefusals } from '../../core/plan/vm-conditions.ts';
+import { findGuests, findNodes } from '../../engine/guests/guests.ts';
 import { surveyGuest } from '../../engine/inspect/survey.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { GuestRecords, RecordDraft, StoredRecord } from '../../ports/guest-records.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
-import { findGuests, findNodes } from '../access/guests.ts';
 import type { LabRequest } from '../specs.ts';
 
 const command = 'changes';

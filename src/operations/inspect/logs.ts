@@ -1,24 +1,16 @@
 // Reads and follows the logs of a lab: its events, the files of a node, and the destinations that the gateway has refused.
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
-import { type Refusal, refusalLine } from '../../core/network/refusals.ts';
-import { isFiltered } from '../../core/spec/nics.ts';
+import { refusalLine } from '../../core/network/refusals.ts';
 import type { RecordedEvent } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
+import { findNode } from '../../engine/guests/guests.ts';
+import { findRefused, latest, type NetworkLog } from '../../engine/guests/network-log.ts';
 import { followEvents, matchesEventQuery } from '../../engine/inspect/history.ts';
 import { readStateOrLastValid, requireRegistered } from '../../engine/inspect/orphans.ts';
-import { readRefusals } from '../../engine/inspect/refusals.ts';
 import type { OperationContext } from '../../lab/context.ts';
 import type { LabPorts } from '../../lab/environment.ts';
 import { groupMembers } from '../../lab/node-selection.ts';
-import { findNode, findNodes } from '../access/guests.ts';
 import type { LabRequest } from '../specs.ts';
-
-export interface NetworkLog {
-  readonly refused: readonly Refusal[];
-  readonly text: string;
-  /** The selected nodes that bypass the gateway, so that nothing is logged for them. */
-  readonly unfiltered: readonly string[];
-}
 
 const followIntervalMs = 1000;
 
@@ -84,22 +76,4 @@ export async function readNetworkLog(
     log = await findRefused(ports, scope);
   }
   return log;
-}
-
-export async function findRefused(
-  ports: LabPorts,
-  scope: readonly string[] | null,
-  lines = Infinity,
-): Promise<Result<NetworkLog>> {
-  const lab = await findNodes(ports, { scope, command: 'logs' });
-  if (!lab.ok) return lab;
-  const refused = latest(await readRefusals(ports, lab.value.state, lab.value.records), lines);
-  const unfiltered = lab.value.records
-    .filter(({ spec, labSettings }) => !isFiltered(spec, labSettings.runtime))
-    .map(({ name }) => name);
-  return ok({ refused, unfiltered, text: refused.map(refusalLine).join('') });
-}
-
-function latest<T>(entries: readonly T[], count: number): readonly T[] {
-  return entries.slice(Math.max(0, entries.length - count));
 }

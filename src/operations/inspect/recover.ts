@@ -1,5 +1,6 @@
 // `recover`: records the outcome of an interrupted operation.
 // With `--accept`, also records unverifiable VMs as stopped.
+import { confirmedCommandLine } from '../../core/commands/lines.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { type MutatingCommand, noNode } from '../../core/plan/actions.ts';
@@ -25,7 +26,6 @@ import { vmTarget } from '../../engine/runtime/context.ts';
 import { type LockRequest, withLock } from '../../engine/runtime/lock.ts';
 import { verifyState } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
-import { confirmedCommandLine } from '../command-line.ts';
 import type { LabRequest } from '../specs.ts';
 
 /** With `accept`, the user asserts that the unverifiable VMs and files of the selected nodes are gone. */

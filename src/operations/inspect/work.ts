@@ -1,26 +1,14 @@
 import { isUnfetched } from '../../core/checkouts/work.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
-import type { LabStatus } from '../../core/report/reports.ts';
+import type { Summary } from '../../core/report/reports.ts';
 import { findWork } from '../../engine/checkouts/work.ts';
+import { observedNodeState, observeLab, status } from '../../engine/inspect/status.ts';
 import { labRegistry } from '../../lab/compose.ts';
 import type { OperationContext } from '../../lab/context.ts';
 import type { LabPorts } from '../../lab/environment.ts';
 import { findManifestPath } from '../../lab/manifest.ts';
 import { groupMembers, listGroups, listNodeNames } from '../../lab/node-selection.ts';
 import { inLab, plain } from '../implement.ts';
-import { observedNodeState, observeLab, status } from './status.ts';
-
-/** Field names are public JSON keys. */
-export interface Summary {
-  readonly state: LabStatus;
-  readonly nodes: readonly { readonly name: string; readonly state: string }[];
-  readonly diskBytes: number;
-  readonly note: string | null;
-  /** Present if a private checkout has work that the host lacks, or may have. */
-  readonly hasUnfetchedWork?: true;
-  /** Present if that is only assumed, for example because a guest has not answered in time. */
-  readonly isWorkUnknown?: true;
-}
 
 /** How long one `list` waits for all guests together. */
 const guestPatienceMs = 2000;

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import pLimit from 'p-limit';
 import { displaySize } from '../../core/base/text.ts';
+import { commandLine } from '../../core/commands/lines.ts';
 import { describeFailures, plainCommand } from '../../core/errors/catalog.ts';
 import type { CommandFormatter } from '../../core/errors/classes.ts';
 import { fail, type Failed, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
@@ -14,10 +15,8 @@ import type { OperationContext } from '../../lab/context.ts';
 import { labAt, type LabPorts, type SelectedLab } from '../../lab/environment.ts';
 import { isInPlace, isRemote, type KnownLab, readLabs } from '../../lab/selection/selection.ts';
 import type { Doubt } from '../../ports/labs.ts';
-import { commandLine } from '../command-line.ts';
 import { finishCall } from '../finish-call.ts';
-import type { ChangeResult } from '../implement.ts';
-import { work as nodes } from '../nodes/work.ts';
+import type { CallContext, ChangeResult } from '../other-operations.ts';
 import type { OptionsOf } from '../specs.ts';
 
 /** Field names are public JSON keys. */
@@ -45,7 +44,7 @@ const maxParallelLabs = 16;
 /** Covers the local labs that `list` shows. */
 export async function stopAllLabs(
   request: OptionsOf<'stop --all-labs'>,
-  context: OperationContext,
+  context: CallContext,
 ): Promise<Result<LabsResult>> {
   const known = await readLabs(context.env, [context.cwd]);
   if (!known.ok) return known;
@@ -55,8 +54,8 @@ export async function stopAllLabs(
   const shared = await sharedPorts(context);
   if (!shared.ok) return shared;
   const stop = async (lab: Lab, own: OperationContext): Promise<Verdict> => {
-    if (!request.dryRun) return verdictOf(lab, await nodes.stop(request, own), 'stopped');
-    const preview = await nodes['stop preview'](request, own);
+    if (!request.dryRun) return verdictOf(lab, await context.operations.stop(request, own), 'stopped');
+    const preview = await context.operations['stop preview'](request, own);
     if (!preview.ok) return failed(lab, preview);
     const { lines } = preview.value;
     return lines.length === 0 ? { outcome: 'unchanged' } : { outcome: 'planned', message: lines.join('; ') };
@@ -69,7 +68,7 @@ export async function stopAllLabs(
 
 export async function purgeMissingLabs(
   request: OptionsOf<'purge --missing'>,
-  context: OperationContext,
+  context: CallContext,
 ): Promise<Result<LabsResult>> {
   const command = 'purge --missing';
   const shared = await sharedPorts(context);
@@ -97,7 +96,7 @@ export async function purgeMissingLabs(
     const now = current.value.find((each) => each.lab.name === lab.name && each.lab.project === lab.project);
     if (now === undefined) return { ...outcome, ...skipped(lab, 'not_missing') };
     if (now.planHash === null) return now.outcome;
-    const purged = await nodes.purge({ ...request, yes: true, expectPlan: planHash }, open(lab));
+    const purged = await context.operations.purge({ ...request, yes: true, expectPlan: planHash }, open(lab));
     return { ...outcome, ...verdictOf(lab, purged, 'purged') };
   });
   const purged = found.value.filter((_, index) => labs[index]?.outcome === 'purged').map(({ lab }) => open(lab));
@@ -113,7 +112,7 @@ interface Reviewed {
 }
 
 async function reviewMissingLabs(
-  { env, cwd }: OperationContext,
+  { env, cwd, operations }: CallContext,
   open: LabOpener,
   { discardWork }: OptionsOf<'purge --missing'>,
 ): Promise<Result<Reviewed[]>> {
@@ -124,7 +123,7 @@ async function reviewMissingLabs(
     if (await isRemote(lab)) return keep(skipped(lab, 'remote'));
     const doubt = existsSync(lab.project ?? '') ? 'replaced' : labRegistry.doubtRemoval(env, lab);
     if (doubt !== null) return keep(skipped(lab, doubt));
-    const preview = await nodes['purge preview']({ yes: true, discardWork }, open(lab));
+    const preview = await operations['purge preview']({ yes: true, discardWork }, open(lab));
     if (!preview.ok) {
       const isProtected = preview.failures.some(
         ({ reason }) => reason === 'node_protected' || reason === 'work_not_fetched',

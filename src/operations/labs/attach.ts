@@ -4,8 +4,8 @@ import { fail, failure, ok, type Result, usageError } from '../../core/errors/re
 import type { RemoteRecord } from '../../core/remote/record.ts';
 import { directories, labRegistry } from '../../lab/compose.ts';
 import type { Environment } from '../../lab/environment.ts';
+import { forgetServer } from '../../lab/remote/registry.ts';
 import { readLabs, releaseLab } from '../../lab/selection/selection.ts';
-import { forgetServer } from '../remote/registry.ts';
 
 type Location = Pick<Environment, 'env' | 'cwd'>;
 

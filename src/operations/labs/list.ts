@@ -2,12 +2,12 @@
 import pLimit from 'p-limit';
 import { describeFailures } from '../../core/errors/catalog.ts';
 import { fail, type Failed, failure, ok, type Result } from '../../core/errors/result.ts';
+import type { Summary } from '../../core/report/reports.ts';
 import { labRegistry } from '../../lab/compose.ts';
 import type { OperationContext } from '../../lab/context.ts';
 import type { Environment, SelectedLab } from '../../lab/environment.ts';
 import { isInPlace, locateLab, readLabs } from '../../lab/selection/selection.ts';
 import { operations } from '../call.ts';
-import type { Summary } from '../inspect/work.ts';
 import { openContext } from '../open-context.ts';
 
 type Lab = Pick<SelectedLab, 'name' | 'home' | 'project'>;

@@ -19,7 +19,10 @@ import { editHostsBlock, type HostsEntry, hostsFile } from '../../core/network/h
 import { networkMembers } from '../../core/network/networks.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
+import { labHosts } from '../../engine/guests/guests.ts';
 import { checkTransport, inspectNetwork } from '../../engine/inspect/network.ts';
+import { status } from '../../engine/inspect/status.ts';
+import { setHostLink } from '../../engine/network/host-link.ts';
 import { requireConfirmation } from '../../engine/runtime/confirmation.ts';
 import { failWithoutLab, verifyState } from '../../engine/runtime/mutation.ts';
 import { readHostsFile, rewriteScript } from '../../lab/adapters.ts';
@@ -28,9 +31,6 @@ import { directories } from '../../lab/compose.ts';
 import type { LabPorts } from '../../lab/environment.ts';
 import { loadManifestOrApplied, readExtraHosts, readServerNames } from '../../lab/manifest.ts';
 import type { Confirmation } from '../../ports/host.ts';
-import { labHosts } from '../access/guests.ts';
-import { status } from '../inspect/status.ts';
-import { setHostLink } from './host-link.ts';
 
 interface HostChange {
   /** The commands or changed lines to show to the user. */

@@ -1,8 +1,8 @@
+import { changeFaults } from '../../engine/network/faults.ts';
 import { withPorts } from '../../lab/context.ts';
 import { groupMembers, selectNodes, selectOptionalNode } from '../../lab/node-selection.ts';
 import { inLab, plain } from '../implement.ts';
 import { capture } from './capture.ts';
-import { changeFaults } from './faults.ts';
 import { networkStatus } from './host-network.ts';
 
 export const work = {

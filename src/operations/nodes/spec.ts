@@ -1,15 +1,5 @@
 // The operations that start, stop and delete nodes without applying a manifest.
-import {
-  cliOnly,
-  defineOperation,
-  discardingChange,
-  flag,
-  internal,
-  labChange,
-  nodeChange,
-  stoppingChange,
-  text,
-} from '../define.ts';
+import { cliOnly, defineOperation, discardingChange, flag, internal, labChange, nodeChange, text } from '../define.ts';
 import {
   discardWork,
   dryRun,
@@ -47,7 +37,7 @@ export const nodeSpecs = {
     examples: ['paddock start', 'paddock start node-1'],
     showsProgress: true,
   }),
-  stop: defineOperation(stoppingChange, {
+  stop: defineOperation(nodeChange, {
     summary: 'Shut down nodes and keep their disks',
     arguments: { nodes },
     options: {
@@ -64,7 +54,7 @@ export const nodeSpecs = {
     examples: ['paddock stop', 'paddock stop --force node-1', 'paddock stop --all-labs'],
     showsProgress: true,
   }),
-  restart: defineOperation(stoppingChange, {
+  restart: defineOperation(nodeChange, {
     summary: 'Restart nodes without reading the manifest',
     ...power,
     examples: ['paddock restart', 'paddock restart node-1'],

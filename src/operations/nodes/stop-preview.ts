@@ -4,9 +4,9 @@ import { ok, type Result } from '../../core/errors/result.ts';
 import type { LabState } from '../../core/state/model.ts';
 import type { NodeNeed } from '../../engine/assess/needs.ts';
 import { preferOrphanFailure } from '../../engine/inspect/orphans.ts';
+import { previewNeeds, reviewLifecycleCommand } from '../../engine/lifecycle/lifecycle.ts';
 import { noteIfBusy, type Preview, requireState } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../../engine/runtime/ports.ts';
-import { previewNeeds, reviewLifecycleCommand } from './lifecycle.ts';
 
 /** Lists the nodes that would stop, and what each would lose. Takes no lock. */
 export async function previewStop(ports: EnginePorts, request: StateRequest): Promise<Result<Preview>> {

@@ -1,6 +1,7 @@
 // `unprotect`: removes `vm_protect` from the state, for a lab to which no manifest can or should be applied.
 // With `--disk`, it ends the persistence of a disk, which a manifest edit alone must never do.
 import type { Instant, NodeName, Sha256 } from '../../core/base/primitives.ts';
+import { confirmedCommandLine } from '../../core/commands/lines.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
 import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
 import { selectNodes } from '../../core/plan/desired.ts';
@@ -13,7 +14,6 @@ import { requireConfirmation } from '../../engine/runtime/confirmation.ts';
 import { withLock } from '../../engine/runtime/lock.ts';
 import { requireState } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts, StateRequest } from '../../engine/runtime/ports.ts';
-import { confirmedCommandLine } from '../command-line.ts';
 
 const command = 'unprotect';
 

@@ -1,10 +1,10 @@
+import { commandLine } from '../../core/commands/lines.ts';
+import type { DestructionPreview } from '../../engine/lifecycle/destroy.ts';
 import { formatCommand } from '../../ui/errors.ts';
 import { type FinalOutcome, success } from '../../ui/outcomes.ts';
 import { destructionJson, destructionText } from '../../ui/plan.ts';
-import { commandLine } from '../command-line.ts';
 import { changeView, previewView, type ViewContext, type Views, withText } from '../render.ts';
 import type { OptionsOf } from '../specs.ts';
-import type { DestructionPreview } from './destroy.ts';
 
 export const views: Views = {
   start: changeView,

@@ -1,14 +1,14 @@
+import { commandLine, withoutApproval } from '../../core/commands/lines.ts';
 import { fail, failure, type Result } from '../../core/errors/result.ts';
+import { destroy, previewDestruction, purge } from '../../engine/lifecycle/destroy.ts';
+import { restart, resume, start, stop, suspend } from '../../engine/lifecycle/lifecycle.ts';
 import type { StateRequest } from '../../engine/runtime/ports.ts';
 import type { OperationContext } from '../../lab/context.ts';
 import type { LabPorts } from '../../lab/environment.ts';
 import { requireProjectShares } from '../../lab/moved-shares.ts';
 import { protectedByManifest, readPendingProtection } from '../../lab/pending-protection.ts';
-import { commandLine, withoutApproval } from '../command-line.ts';
 import { changingLab, inLab } from '../implement.ts';
 import type { LabRequest } from '../specs.ts';
-import { destroy, previewDestruction, purge } from './destroy.ts';
-import { restart, resume, start, stop, suspend } from './lifecycle.ts';
 import { previewStop } from './stop-preview.ts';
 import { unprotect, unprotectDisk } from './unprotect.ts';
 

@@ -1,23 +1,24 @@
 // Runs one operation on the server, and connects it to the user's terminal and files.
+import { isRepeatable } from '../../core/commands/lines.ts';
 import { failureTexts } from '../../core/errors/reasons.ts';
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import { composeReadOnly, composeState, withLabName } from '../../lab/compose.ts';
 import type { OperationContext } from '../../lab/context.ts';
 import { describeLab, type Streams } from '../../lab/environment.ts';
-import type { OperationName, RequestOf, ResultOf } from '../call.ts';
-import { isCallName, specs } from '../specs.ts';
-import { createClientPorts, receiveFile, withChunkSource, withNewFile } from './adapters.ts';
-import type { Worker } from './connection.ts';
-import type { RemoteLab } from './lab.ts';
-import { serveProject } from './project.ts';
+import { createClientPorts, receiveFile, withChunkSource, withNewFile } from '../../lab/remote/adapters.ts';
+import type { Worker } from '../../lab/remote/connection.ts';
+import type { RemoteLab } from '../../lab/remote/lab.ts';
 import {
   type ConsoleFunctions,
   forwardedVariables,
   type Transfer,
   type TransferFunctions,
   type UserFunctions,
-} from './protocol.ts';
+} from '../../lab/remote/protocol.ts';
+import type { OperationName, RequestOf, ResultOf } from '../call.ts';
+import { specs } from '../specs.ts';
+import { serveProject } from './project.ts';
 
 interface Call<Name extends OperationName> {
   readonly operation: Name;
@@ -97,7 +98,7 @@ async function send<Name extends OperationName>(
   const own = { ...files.value, ...ports, layout };
   const acceptAccess = async (manifest: LoadedManifest): Promise<Result<void>> => {
     if (
-      !isCallName(operation) ||
+      !isRepeatable(operation) ||
       !('acceptAccess' in specs[operation].fields) ||
       specs[operation].changes === 'nothing'
     )

@@ -3,8 +3,8 @@ import { type Checkout, knownCheckouts } from '../../core/checkouts/model.ts';
 import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest } from '../../core/manifest/loaded.ts';
 import type { CheckoutSpec } from '../../core/spec/spec.ts';
+import type { CheckoutFunctions } from '../../lab/remote/protocol.ts';
 import type { Checkouts } from '../../ports/checkouts.ts';
-import type { CheckoutFunctions } from './protocol.ts';
 
 /** Returns the manifest that the command applies. Without one, `mayRead` selects the project's manifest. */
 type ManifestSource = (mayRead: boolean) => Promise<LoadedManifest | undefined>;

@@ -3,13 +3,13 @@ import { ok, type Result } from '../../core/errors/result.ts';
 import { labRegistry } from '../../lab/compose.ts';
 import type { OperationContext } from '../../lab/context.ts';
 import { labAt, type SelectedLab } from '../../lab/environment.ts';
+import { copyPasswords } from '../../lab/remote/adapters.ts';
+import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from '../../lab/remote/lab.ts';
 import { locateLab } from '../../lab/selection/selection.ts';
 import type { RequestOf, ResultOf } from '../call.ts';
 import { type LabSite, withNewLab } from '../copies/new-lab.ts';
 import { importTarget } from '../copies/targets.ts';
-import { copyPasswords } from './adapters.ts';
 import { callServer } from './call.ts';
-import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from './lab.ts';
 
 export async function up(
   lab: RemoteLab,

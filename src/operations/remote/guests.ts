@@ -2,17 +2,17 @@
 import { type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath, qualifiedName, renderSshConfig } from '../../core/guest/ssh.ts';
 import { hostOf } from '../../core/remote/server.ts';
+import type { GuestAccess } from '../../engine/guests/guest-access.ts';
+import type { LabSshConfig, SshConfigUse } from '../../engine/guests/guests.ts';
 import { nodesWithAgent } from '../../lab/agent.ts';
 import { composeState } from '../../lab/compose.ts';
 import type { OperationContext } from '../../lab/context.ts';
-import type { GuestAccess } from '../../lab/guest-access.ts';
+import { createClientPorts, createSessionPorts } from '../../lab/remote/adapters.ts';
+import { fetchKeys, type RemoteLab, routeHosts, throughServer } from '../../lab/remote/lab.ts';
 import { userSshConfig } from '../../lab/user-ssh-config.ts';
 import { type AnsibleRequest, type AnsibleResult, runAnsible } from '../access/ansible.ts';
-import type { LabSshConfig, SshConfigUse } from '../access/guests.ts';
 import type { RequestOf, ResultOf } from '../call.ts';
-import { createClientPorts, createSessionPorts } from './adapters.ts';
 import { callServer } from './call.ts';
-import { fetchKeys, type RemoteLab, routeHosts, throughServer } from './lab.ts';
 import { Tunnels } from './tunnel.ts';
 
 const trackingTimeoutMs = 60_000;

@@ -3,17 +3,17 @@ import { fail, type Failure, ok, type Result, usageError } from '../../core/erro
 import { labRegistry } from '../../lab/compose.ts';
 import type { OperationContext, RemoteCalls } from '../../lab/context.ts';
 import type { Environment } from '../../lab/environment.ts';
+import { removeKeys, retireConnection } from '../../lab/remote/adapters.ts';
+import { connectTo } from '../../lab/remote/connection.ts';
+import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from '../../lab/remote/lab.ts';
 import { userSshConfig } from '../../lab/user-ssh-config.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { installSshConfig } from '../access/connections.ts';
 import { localOperations, type OperationName, type RequestOf, type ResultOf } from '../call.ts';
 import { type NameWith, specs } from '../specs.ts';
-import { removeKeys, retireConnection } from './adapters.ts';
 import { callServer } from './call.ts';
-import { connectTo } from './connection.ts';
 import { clone, importLab, up } from './creation.ts';
 import { readInventory, readSshConfig, refreshSshConfig, runAnsibleHere, withRemoteGuests } from './guests.ts';
-import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from './lab.ts';
 import { serveTunnel } from './tunnel.ts';
 
 type ClientOperation<Name extends OperationName> = (

@@ -12,15 +12,15 @@ import { canonicalJson } from '../../core/spec/spec.ts';
 import type { LabPorts, ReadOnlyPorts } from '../../lab/environment.ts';
 import { loadManifest, locateManifest } from '../../lab/manifest.ts';
 import { readPlaybookInputs, readProvisioning } from '../../lab/provisioning.ts';
+import { createManifestFiles } from '../../lab/remote/adapters.ts';
+import type { Worker } from '../../lab/remote/connection.ts';
+import { fetchKeys, type RemoteLab, routeHosts } from '../../lab/remote/lab.ts';
+import type { ProjectFunctions } from '../../lab/remote/protocol.ts';
 import type { PasswordStore } from '../../ports/provision.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { OperationName } from '../call.ts';
 import { specs } from '../specs.ts';
-import { createManifestFiles } from './adapters.ts';
 import { serveCheckouts } from './checkouts.ts';
-import type { Worker } from './connection.ts';
-import { fetchKeys, type RemoteLab, routeHosts } from './lab.ts';
-import type { ProjectFunctions } from './protocol.ts';
 
 interface ProjectCall {
   readonly lab: RemoteLab;

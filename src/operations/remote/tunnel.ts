@@ -2,11 +2,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ok, type Result, usageError } from '../../core/errors/result.ts';
 import type { OperationContext } from '../../lab/context.ts';
+import { openTunnel, type Tunnel } from '../../lab/remote/adapters.ts';
+import { type RemoteLab, requireSameLab } from '../../lab/remote/lab.ts';
 import type { OpenForward } from '../access/port.ts';
 import type { RequestOf } from '../call.ts';
-import { openTunnel, type Tunnel } from './adapters.ts';
 import { callServer } from './call.ts';
-import { type RemoteLab, requireSameLab } from './lab.ts';
 
 const pollIntervalMs = 2000;
 const maxRetryDelayMs = 15_000;

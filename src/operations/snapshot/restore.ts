@@ -1,7 +1,8 @@
 // `snapshot restore`: terminates the saved nodes, reverts their disks, and starts the nodes that were running.
 import type { Uuid } from '../../core/base/primitives.ts';
+import { commandLine, discardingCommandLine, withoutApproval } from '../../core/commands/lines.ts';
 import { markNothingChanged } from '../../core/errors/catalog.ts';
-import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { fail, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { withSetupDue } from '../../core/guest/wake.ts';
 import {
   type AuthorizedSnapshot,
@@ -18,9 +19,7 @@ import type { OperationReport } from '../../core/report/reports.ts';
 import { restoreLines } from '../../core/report/snapshots.ts';
 import type { LabState, NodeRecord } from '../../core/state/model.ts';
 import { updateNode, withShares } from '../../core/state/nodes.ts';
-import { labPaths } from '../../core/state/paths.ts';
 import { mapResources, withOutputs } from '../../core/state/resources.ts';
-import { snapshotTag } from '../../core/state/saved-vm.ts';
 import { revertNode } from '../../core/state/snapshots.ts';
 import { storedArguments } from '../../core/state/stored-arguments.ts';
 import { withSuspension } from '../../core/state/suspension.ts';
@@ -30,19 +29,18 @@ import type { HostNeed } from '../../engine/assess/workload.ts';
 import { WorkGuard } from '../../engine/checkouts/guard.ts';
 import { requireMounts } from '../../engine/inspect/mounts.ts';
 import { requireVms } from '../../engine/inspect/vms.ts';
-import { checkNodeFiles } from '../../engine/preflight/storage.ts';
+import { withSwitchRepair } from '../../engine/network/switch-repair.ts';
 import { type Mutation, type Preview, previewInLab } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
 import type { StateSession, Transition } from '../../engine/runtime/state-session.ts';
-import { asMemoryFailure, findShareLoadProblem } from '../../engine/shares/saved-memory.ts';
+import { asMemoryFailure } from '../../engine/shares/saved-memory.ts';
+import { runSnapshotCommand } from '../../engine/snapshots/command.ts';
+import { executeSnapshotWork } from '../../engine/snapshots/operation.ts';
+import { checkSavedData } from '../../engine/snapshots/saved-data.ts';
 import { storeBaseImages } from '../../engine/steps/base-images.ts';
-import { inspectDisks } from '../../engine/steps/disks.ts';
-import { flushGuest, savedFiles } from '../../engine/steps/saved-vm.ts';
-import { commandLine, withoutApproval, discardingCommandLine } from '../command-line.ts';
-import { withSwitchRepair } from '../network/faults.ts';
+import { flushGuest } from '../../engine/steps/saved-vm.ts';
 import type { LabRequest } from '../specs.ts';
-import { executeSnapshotWork } from './operation.ts';
-import { runSnapshotCommand, snapshotPrompt } from './snapshot.ts';
+import { snapshotPrompt } from './snapshot.ts';
 
 type RestoreSnapshotRequest = LabRequest<'snapshot restore'> & ManifestProtection;
 
@@ -208,31 +206,4 @@ function revertedRecord({ identifiers }: EnginePorts, state: LabState, grant: Re
   const unsized = mapResources(record, (resource) => withOutputs(resource, { virtualSizeBytes: null }));
   const rewound = rewoundShares(grant);
   return rewound === null ? unsized : withShares(unsized, rewound.shares, rewound.savedTag);
-}
-
-export async function checkSavedData(
-  ports: EnginePorts,
-  { snapshot, saved }: Pick<RestoreGrant, 'snapshot' | 'saved'>,
-  record: NodeRecord,
-): Promise<readonly Failure[]> {
-  const deleted = saved.disks.flatMap(({ diskUuid }) =>
-    diskUuid === undefined || record.disks.some((disk) => disk.diskUuid === diskUuid)
-      ? []
-      : [labPaths.dataDisk(diskUuid)],
-  );
-  if (deleted.length > 0)
-    return deleted.map((file) =>
-      failure('snapshot_damaged', { snapshot, node: record.name, file: ports.layout.absolute(file), wasDeleted: true }),
-    );
-  const problems = await checkNodeFiles(ports, record);
-  if (problems.length > 0) return problems;
-  const disks = await inspectDisks({ name: record.name, ports }, record);
-  if (!disks.ok) return disks.failures;
-  const tag = snapshotTag(snapshot);
-  const problem = saved.memory === null ? null : await findShareLoadProblem(ports, record, { ...saved.memory, tag });
-  if (problem !== null) return [failure('snapshot_memory_unusable', { snapshot, node: record.name, problem })];
-  const files = savedFiles(ports.layout, record, tag);
-  const condition = await ports.hypervisor.inspectSavedVm(files, saved.memory);
-  if (!condition.ok) return condition.failures;
-  return condition.value.missing.map((file) => failure('snapshot_damaged', { snapshot, node: record.name, file }));
 }

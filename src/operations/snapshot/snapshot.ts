@@ -1,5 +1,5 @@
-// `snapshot list` and `snapshot delete`, and the checks that all snapshot commands share.
-import type { Uuid } from '../../core/base/primitives.ts';
+// `snapshot list` and `snapshot delete`, and the question before a snapshot command discards data.
+import { commandLine, confirmedCommandLine } from '../../core/commands/lines.ts';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import {
   authorizeDelete,
@@ -7,29 +7,19 @@ import {
   snapshotActions,
   type SnapshotGrant,
 } from '../../core/plan/authorize-snapshot.ts';
-import type { Evidence } from '../../core/recovery/evidence.ts';
 import type { OperationReport } from '../../core/report/reports.ts';
 import { deletionLines, type SnapshotListReport, snapshotListReport } from '../../core/report/snapshots.ts';
-import type { LabState } from '../../core/state/model.ts';
-import { recordedPower } from '../../core/state/power.ts';
 import { setSnapshot } from '../../core/state/snapshots.ts';
 import { storedArguments } from '../../core/state/stored-arguments.ts';
 import { requireRegistered } from '../../engine/inspect/orphans.ts';
 import { requireVms } from '../../engine/inspect/vms.ts';
 import { checkNodeFiles } from '../../engine/preflight/storage.ts';
 import { fingerprintChange } from '../../engine/runtime/confirmation.ts';
-import {
-  type Mutation,
-  type Preview,
-  previewInLab,
-  requireState,
-  runMutation,
-  verifyState,
-} from '../../engine/runtime/mutation.ts';
+import { type Mutation, type Preview, previewInLab, verifyState } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
-import { commandLine, confirmedCommandLine } from '../command-line.ts';
+import { findPaused, runSnapshotCommand } from '../../engine/snapshots/command.ts';
+import { executeSnapshotWork } from '../../engine/snapshots/operation.ts';
 import type { LabRequest } from '../specs.ts';
-import { executeSnapshotWork } from './operation.ts';
 
 type SnapshotRequest = LabRequest<'snapshot delete'>;
 
@@ -93,14 +83,6 @@ function deletionMutation(
   };
 }
 
-export async function runSnapshotCommand<Reviewed, Prepared, Value = OperationReport>(
-  ports: EnginePorts,
-  mutation: Mutation<Reviewed, Prepared, LabState, Value>,
-): Promise<Result<Value>> {
-  const state = await requireState(ports, mutation.command);
-  return state.ok ? runMutation<Reviewed, Prepared, LabState, Value>(ports, state.value, mutation) : state;
-}
-
 /** The confirmation holds only while the snapshot and its description are unchanged. */
 export function snapshotPrompt<Reviewed extends AuthorizedSnapshot<SnapshotGrant>>(
   ports: EnginePorts,
@@ -130,16 +112,4 @@ export function snapshotPrompt<Reviewed extends AuthorizedSnapshot<SnapshotGrant
       );
     },
   };
-}
-
-/** Selects the guests that have run and are now paused, as an interrupted save leaves them. */
-export function findPaused(
-  grants: readonly SnapshotGrant[],
-  evidence: ReadonlyMap<Uuid, Evidence>,
-): readonly SnapshotGrant[] {
-  return grants.filter(({ record }) => {
-    const vm = evidence.get(record.uuid);
-    const hasRun = recordedPower(record) === 'running' && record.suspended === undefined;
-    return vm?.kind === 'running' && vm.paused && hasRun;
-  });
 }

@@ -1,11 +1,11 @@
 // The operations that save and restore several nodes at one instant.
-import { defineOperation, discardingChange, flag, query, recordedChange, required, text } from '../define.ts';
+import { defineOperation, discardingChange, flag, labChange, query, required, text } from '../define.ts';
 import { discardWork, dryRun, ignoresProtection, nodeList, nodes, parallel, wait, yes } from '../fields.ts';
 
 const name = required(text('name', 'Snapshot name'));
 
 export const snapshotSpecs = {
-  'snapshot save': defineOperation(recordedChange, {
+  'snapshot save': defineOperation(labChange, {
     summary: 'Save the disks and memory of nodes at one instant',
     details: 'Pauses the nodes during the save. A stopped node is saved as disks only.',
     arguments: { name, nodes },
@@ -35,7 +35,7 @@ export const snapshotSpecs = {
     examples: ['paddock snapshot restore installed', 'paddock snapshot restore installed node-1 --yes'],
     showsProgress: true,
   }),
-  'snapshot delete': defineOperation(recordedChange, {
+  'snapshot delete': defineOperation(labChange, {
     discards: true,
     summary: 'Delete a snapshot',
     details: 'Keeps the current state of the nodes. Asks for confirmation.',

@@ -1,10 +1,10 @@
 import { ok, type Result } from '../../../src/core/errors/result.ts';
-import { destroy, purge } from '../../../src/operations/nodes/destroy.ts';
+import { destroy, purge } from '../../../src/engine/lifecycle/destroy.ts';
 import { deleteDiskSnapshot, deleteRetainedDisk, restoreDisk } from '../../../src/operations/disk/disk.ts';
 import { importDisk } from '../../../src/operations/disk/import.ts';
 import type { EnginePorts } from '../../../src/engine/runtime/ports.ts';
-import { restart, resume, start, stop, suspend } from '../../../src/operations/nodes/lifecycle.ts';
-import { converge } from '../../../src/operations/apply/converge.ts';
+import { restart, resume, start, stop, suspend } from '../../../src/engine/lifecycle/lifecycle.ts';
+import { converge } from '../../../src/engine/converge/converge.ts';
 import { deleteSnapshot } from '../../../src/operations/snapshot/snapshot.ts';
 import { restoreSnapshot } from '../../../src/operations/snapshot/restore.ts';
 import { saveSnapshot } from '../../../src/operations/snapshot/save.ts';

@@ -1,4 +1,4 @@
-import { computePlan } from '../../../src/operations/apply/compute-plan.ts';
+import { computePlan } from '../../../src/engine/converge/compute-plan.ts';
 import { expect, test, vi } from 'vitest';
 import { ok } from '../../../src/core/errors/result.ts';
 import { upRequest, valueOf } from '../engine/lab.ts';

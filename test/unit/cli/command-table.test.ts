@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
-import { mutatingCommandSchema } from '../../../src/core/plan/actions.ts';
+import { takesManifest } from '../../../src/core/commands/lines.ts';
 import { readsManifest, specs } from '../../../src/operations/specs.ts';
 
 describe('command table', () => {
@@ -23,14 +23,12 @@ describe('command table', () => {
     );
   });
 
-  it('agrees with the traits about -f and the history', () => {
-    const names = Object.keys(specs);
+  it('agrees with the traits about -f', () => {
     // `init` writes its file.
-    for (const { name, options } of commands.filter((command) => command.name !== 'init'))
-      expect(readsManifest(name), name).toBe(options.some(({ flags }) => flags.includes('--file')));
-    expect(new Set(names.filter((name) => specs[name].history !== undefined))).toEqual(
-      new Set(mutatingCommandSchema.options),
-    );
+    for (const { name, options } of commands.filter((command) => command.name !== 'init')) {
+      const hasOption = options.some(({ flags }) => flags.includes('--file'));
+      expect([readsManifest(name), takesManifest(name.split(' '))], name).toEqual([hasOption, hasOption]);
+    }
   });
 
   it('gives each command a one-line summary', () => {

@@ -1,4 +1,4 @@
-import type { SshConfigPorts } from '../../../src/lab/guest-access.ts';
+import type { SshConfigPorts } from '../../../src/engine/guests/guest-access.ts';
 import { runCommand } from '../../../src/cli/run-command.ts';
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { start } from '../../../src/operations/nodes/lifecycle.ts';
+import { start } from '../../../src/engine/lifecycle/lifecycle.ts';
 import { eventLine } from '../../../src/ui/progress.ts';
 import { operationText } from '../../../src/ui/status.ts';
 import { bringUp, lab, plainNodes, startedLab, stateRequest, valueOf } from '../engine/lab.ts';

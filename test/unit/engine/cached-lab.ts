@@ -1,6 +1,6 @@
 import { ok } from '../../../src/core/errors/result.ts';
-import { startPrefetch } from '../../../src/operations/apply/converge.ts';
-import { convergeWithCache } from '../../../src/operations/copies/cached-up.ts';
+import { startPrefetch } from '../../../src/engine/converge/converge.ts';
+import { convergeWithCache } from '../../../src/operations/apply/cache/cached-up.ts';
 import { modelTemplateRoot } from '../../fakes/model-templates.ts';
 import { otherLab } from './copy.ts';
 import { type Lab, lab, upRequest, valueOf } from './lab.ts';

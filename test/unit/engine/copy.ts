@@ -1,5 +1,5 @@
-import { createCopy } from '../../../src/operations/copies/copy.ts';
-import { freezeLab } from '../../../src/operations/copies/freeze.ts';
+import { createCopy } from '../../../src/engine/copies/copy.ts';
+import { freezeLab } from '../../../src/engine/copies/freeze.ts';
 import { modelPorts } from '../../fakes/model-ports.ts';
 import { type Lab, lab, valueOf } from './lab.ts';
 

@@ -4,7 +4,7 @@ import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { checkOptions } from '../../../src/library/arguments.ts';
 import { operations } from '../../../src/operations/call.ts';
-import { commandLine } from '../../../src/operations/command-line.ts';
+import { commandLine, isRepeatable, syntaxes } from '../../../src/core/commands/lines.ts';
 import { specs } from '../../../src/operations/specs.ts';
 import { cliAfter, contextOf } from '../cli/model-cli.ts';
 import { twoNodes } from '../engine/lab.ts';
@@ -24,19 +24,24 @@ test.each(Object.values(specs))('$name is implemented in its own family', async 
   if (isShown && !(name in handWritten)) expect(views).toHaveProperty([name]);
 });
 
-test.each(commands.filter((command) => !command.arguments.some(({ required }) => required)))(
-  'the parser reads each switch that a suggested $name has',
-  ({ name, fields }) => {
-    const switches = Object.entries(specs[name].options).filter(([, field]) => field.value === undefined);
-    for (const [key, { description, negation }] of switches) {
-      for (const value of [...(description ? [true] : []), ...(negation ? [false] : [])]) {
-        const { input } = parseCommandLine(commandLine(name, { [key]: value }), commands);
-        expect(input.options[fields[key].long ?? key], key).toBe(value);
-      }
+const repeated = commands.filter(({ name }) => isRepeatable(name));
+
+test.each(repeated)('a suggested $name repeats each of its options, and no other', ({ name, fields }) => {
+  const operands = Object.values(specs[name].arguments).flatMap(({ required }) => (required ? ['x'] : []));
+  const parse = (request) => parseCommandLine(commandLine(name, { ...request, operands }), commands);
+  // `formatCommand` adds the manifest and the image.
+  const options = Object.entries(specs[name].options).filter(([key]) => key !== 'file' && key !== 'image');
+  let flags = 0;
+  for (const [key, { description, negation, value: valueName }] of options) {
+    for (const value of [...(description ? [valueName === undefined || '2'] : []), ...(negation ? [false] : [])]) {
+      expect(parse({ [key]: value }).input.options[fields[key].long ?? key], key).toBe(value);
+      flags += 1;
     }
-    expect(parseCommandLine(commandLine(name, {}), commands).command.name).toBe(name);
-  },
-);
+  }
+  expect(syntaxes[name].flags).toHaveLength(flags);
+  expect(syntaxes[name].takesNodes).toBe('nodes' in fields);
+  expect(parse({}).command.name).toBe(name);
+});
 
 test('an operation that has a preview never runs with dryRun', async () => {
   const cli = await cliAfter(twoNodes);

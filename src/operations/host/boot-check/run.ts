@@ -18,11 +18,9 @@ import {
 import type { DoctorReport } from '../../../core/report/reports.ts';
 import { needsHostIds } from '../../../core/shares/access.ts';
 import { userHome } from '../../../lab/compose.ts';
-import type { OperationContext } from '../../../lab/context.ts';
 import type { LabPorts } from '../../../lab/environment.ts';
 import type { EventSink } from '../../../ports/host.ts';
-import { describeImage, pullImages } from '../../image/cache.ts';
-import { work as inspect } from '../../inspect/work.ts';
+import type { CallContext } from '../../other-operations.ts';
 import { doctor } from '../doctor.ts';
 import { boot, labSteps, type Trial } from './steps.ts';
 import { openTrialLab, type TrialLab } from './trial-lab.ts';
@@ -43,10 +41,10 @@ const maxConsoleLines = 40;
 export async function runBootCheck(
   request: BootRequest,
   ports: LabPorts,
-  context: OperationContext,
+  context: CallContext,
 ): Promise<Result<BootReport>> {
   const { selector } = request;
-  const described = await describeImage({ selector, arch: request.arch }, context);
+  const described = await context.operations['image info']({ selector, arch: request.arch }, context);
   if (!described.ok && described.failures.some(({ reason }) => reason === 'image_unknown')) return described;
   const lab = await openTrialLab(context, ports);
   const recorder = new StepRecorder(lab, ports.events, context.signal);
@@ -92,7 +90,7 @@ interface Check extends BootRequest {
 async function runSteps(
   { selector, arch, timeoutSeconds, bootTimeoutSeconds, lab, recorder, ports }: Check,
   facts: Facts,
-  context: OperationContext,
+  context: CallContext,
 ): Promise<void> {
   const finding = (name: string) => facts.doctor.findings.find((each) => each.name === name);
   await recorder.require('host', async () => {
@@ -103,7 +101,7 @@ async function runSteps(
     return missing.length > 0 ? fail(...missing) : ok(`QEMU ${finding('QEMU')?.saw?.split(',')[0] ?? ''}`);
   });
   await recorder.require('image', async () => {
-    const results = await pullImages({ selectors: [selector], arch }, context);
+    const results = await context.operations['image pull']({ selectors: [selector], arch }, context);
     const pulled = results.ok ? all(results.value) : results;
     if (!pulled.ok) return pulled;
     facts.image = pulled.value[0]?.image ?? null;
@@ -134,7 +132,7 @@ async function runSteps(
     const booted = await boot(trial(), timeoutSeconds);
     const log = booted.ok
       ? null
-      : await inspect['node log']({ node: 'meta', source: 'serial', lines: maxConsoleLines }, lab.context());
+      : await context.operations['node log']({ node: 'meta', source: 'serial', lines: maxConsoleLines }, lab.context());
     facts.console = consoleLines(log?.ok === true ? log.value.text : '');
     return booted;
   });

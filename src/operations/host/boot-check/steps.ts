@@ -6,10 +6,6 @@ import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { StoredImage } from '../../../core/image/records.ts';
 import { miniImage } from '../../../core/manifest/presets.ts';
 import { bytesPerUnit } from '../../../core/spec/units.ts';
-import { work as apply } from '../../apply/work.ts';
-import { work as copies } from '../../copies/work.ts';
-import { work as nodes } from '../../nodes/work.ts';
-import { work as snapshots } from '../../snapshot/work.ts';
 import type { LabName, TrialLab } from './trial-lab.ts';
 
 export interface Trial {
@@ -40,7 +36,7 @@ export async function boot(trial: Trial, timeoutSeconds: number | null): Promise
     { [addresses.meta]: { nodename: 'meta' }, [addresses.peer]: { nodename: 'peer' } },
   );
   const timeout = timeoutSeconds === null ? new AbortController().signal : AbortSignal.timeout(timeoutSeconds * 1000);
-  const report = await lab.change(apply.up({ file: lab.manifestFile }, lab.context('lab', timeout)));
+  const report = await lab.change(lab.operations.up({ file: lab.manifestFile }, lab.context('lab', timeout)));
   if (!report.ok && timeout.aborted)
     return fail(
       failure('boot_check_failed', {
@@ -94,7 +90,7 @@ async function checkShare(trial: Trial): Promise<Result<string>> {
   await trial.observe('peer');
   await lab.edit({}, { [addresses.peer]: null });
   const request = { nodes: ['peer'], yes: true, force: true };
-  const destroyed = await lab.change(nodes.destroy(request, lab.context()));
+  const destroyed = await lab.change(lab.operations.destroy(request, lab.context()));
   return destroyed.ok ? result : destroyed;
 }
 
@@ -105,7 +101,7 @@ async function useShare({ lab, hasVirtiofs }: Trial): Promise<Result<string>> {
   // Writing through 9p needs a login user with the host's uid.
   await lab.edit({}, { [addresses.peer]: { vm_shares: [{ host, guest: '/shared', readonly: !hasVirtiofs }] } });
   const request = { file: lab.manifestFile, nodes: ['peer'], shares: true };
-  const reloaded = await lab.change(apply.reload(request, lab.context()));
+  const reloaded = await lab.change(lab.operations.reload(request, lab.context()));
   if (!reloaded.ok) return reloaded;
   if (!hasVirtiofs)
     return confirm(await lab.run('peer', 'read the share', 'cat /shared/from-host'), 'shared', '9p, read-only');
@@ -119,7 +115,7 @@ async function checkProvisioning({ lab }: Trial): Promise<Result<string>> {
   await lab.edit({
     vm_provision: [{ name: 'trial', sudo: true, run: 'echo "$PADDOCK_NODE $(id -u)" >/etc/paddock-trial' }],
   });
-  const provisioned = await lab.change(apply.provision({ file: lab.manifestFile }, lab.context()));
+  const provisioned = await lab.change(lab.operations.provision({ file: lab.manifestFile }, lab.context()));
   if (!provisioned.ok) return provisioned;
   return confirm(await lab.run('meta', "read the step's file", 'cat /etc/paddock-trial'), 'meta 0', 'one step as root');
 }
@@ -134,7 +130,7 @@ async function checkResize(trial: Trial): Promise<Result<string>> {
   const { memoryMib, rootGib } = sizesOf(trial);
   const larger = { vm_cpu: 2, vm_mem: `${memoryMib + addedMemoryMib}MiB`, vm_disk: `${rootGib + 1}GiB` };
   await lab.edit({}, { [addresses.meta]: { ...larger, vm_disks: [{ path: '/data', size: '2GiB' }] } });
-  const resized = await lab.change(apply.resize({ file: lab.manifestFile, nodes: ['meta'] }, lab.context()));
+  const resized = await lab.change(lab.operations.resize({ file: lab.manifestFile, nodes: ['meta'] }, lab.context()));
   const after = resized.ok ? await measure() : resized;
   if (!after.ok) return after;
   const [[oldBoot, ...oldSizes], [newBoot, ...newSizes]] = [before.value.split('\n'), after.value.split('\n')];
@@ -153,11 +149,11 @@ const marks = '/etc/paddock-mark /run/paddock-mark';
 async function checkSnapshot({ lab }: Trial): Promise<Result<string>> {
   const marked = await lab.run('meta', 'write a file', `sudo -n touch ${marks}`);
   const saved = marked.ok
-    ? await lab.change(snapshots['snapshot save']({ name: snapshotName }, lab.context()))
+    ? await lab.change(lab.operations['snapshot save']({ name: snapshotName }, lab.context()))
     : marked;
   const erased = saved.ok ? await lab.run('meta', 'delete a file', `sudo -n rm ${marks}`) : saved;
   const restored = erased.ok
-    ? await lab.change(snapshots['snapshot restore']({ name: snapshotName, yes: true }, lab.context()))
+    ? await lab.change(lab.operations['snapshot restore']({ name: snapshotName, yes: true }, lab.context()))
     : erased;
   const found = restored.ok ? await lab.run('meta', 'find its files after the restore', `ls ${marks}`) : restored;
   return found.ok ? ok('disks and memory saved and restored') : found;
@@ -167,7 +163,7 @@ async function checkClone({ lab, observe }: Trial): Promise<Result<string>> {
   const marked = await lab.run('meta', 'write a file', `sudo -n touch ${marks}`);
   await observe('meta');
   const cloned = marked.ok
-    ? await lab.change(copies.clone({ target: { home: lab.home('clone') } }, lab.context()))
+    ? await lab.change(lab.operations.clone({ target: { home: lab.home('clone') } }, lab.context()))
     : marked;
   if (!cloned.ok) return cloned;
   const found = await lab.run('meta', 'find its files in the clone', `ls ${marks}`, 'clone');

@@ -14,8 +14,7 @@ import { isLeftover, newScratchPath, type ScratchLocation } from '../../../lab/a
 import type { OperationContext } from '../../../lab/context.ts';
 import { labAt, type LabPorts } from '../../../lab/environment.ts';
 import type { EventSink } from '../../../ports/host.ts';
-import { work as access } from '../../access/work.ts';
-import { work as nodes } from '../../nodes/work.ts';
+import type { CallContext, OtherOperations } from '../../other-operations.ts';
 
 export type LabName = (typeof labNames)[number];
 
@@ -36,7 +35,8 @@ export class TrialLab {
   readonly shareDirectory: string;
   /** The warnings of the operations since this was last emptied. */
   readonly warnings: string[] = [];
-  readonly #caller: OperationContext;
+  readonly operations: OtherOperations;
+  readonly #caller: CallContext;
   readonly #events: EventSink;
   /** The nodes whose boot has been shown, and has not ended. */
   readonly #booting = new Set<string>();
@@ -44,11 +44,12 @@ export class TrialLab {
   #vars: Variables = {};
   readonly #hosts = new Map<string, Variables>();
 
-  constructor(directory: string, caller: OperationContext, events: EventSink) {
+  constructor(directory: string, caller: CallContext, events: EventSink) {
     this.directory = directory;
     this.#events = events;
     this.manifestFile = join(directory, 'paddock.yml');
     this.#caller = caller;
+    this.operations = caller.operations;
     this.shareDirectory = join(tmpdir(), `paddock-${basename(directory)}`);
   }
 
@@ -119,7 +120,7 @@ export class TrialLab {
   async run(node: string, what: string, script: string, lab: LabName = 'lab'): Promise<Result<string>> {
     const timeout = AbortSignal.timeout(commandTimeoutMs);
     const context = this.context(lab, timeout);
-    const result = await access['exec nodes'](
+    const result = await this.operations['exec nodes'](
       { nodes: [node], argv: ['sh', '-ec', `${endStartup}; ${script}`] },
       context,
     );
@@ -137,7 +138,9 @@ export class TrialLab {
   async remove(): Promise<Result<void>> {
     for (const lab of labNames.toReversed()) {
       const context = this.#open(lab, new AbortController().signal);
-      const purged = await this.change(nodes.purge({ yes: true, force: true, ignoreManifest: true }, context));
+      const purged = await this.change(
+        this.operations.purge({ yes: true, force: true, ignoreManifest: true }, context),
+      );
       if (purged.ok) continue;
       const problem = `the temporary lab remains; delete it with ${plainCommand(['purge', '--home', this.home(lab)])}`;
       return fail(...purged.failures, { ...failure('boot_check_failed', { problem }), left: 'known' });
@@ -148,13 +151,13 @@ export class TrialLab {
 }
 
 /** Chooses a directory in the cache, where base images can be hard links and which, unlike /tmp, is not in memory. */
-export async function openTrialLab(caller: OperationContext, ports: LabPorts): Promise<TrialLab> {
+export async function openTrialLab(caller: CallContext, ports: LabPorts): Promise<TrialLab> {
   await removeAbandonedTrialLabs(caller, ports);
   return new TrialLab(newScratchPath(trialLocation(ports)), caller, ports.events);
 }
 
 /** Removes the labs of killed checks. No other command shows their VMs. */
-export async function removeAbandonedTrialLabs(caller: OperationContext, ports: LabPorts): Promise<void> {
+export async function removeAbandonedTrialLabs(caller: CallContext, ports: LabPorts): Promise<void> {
   const location = trialLocation(ports);
   for (const name of await readdir(location.parent).catch(() => [])) {
     if (!isLeftover(location, name)) continue;

@@ -5,7 +5,7 @@ import { work } from '../../../../src/operations/inspect/work.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { labPaths } from '../../../../src/core/state/paths.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { createLogFiles } from '../../../../src/host/state/logs.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { lab, oneNode, upRequest } from '../../engine/lab.ts';

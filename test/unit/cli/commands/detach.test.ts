@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ServerConnection } from '../../../../src/operations/remote/connection.ts';
+import { ServerConnection } from '../../../../src/lab/remote/connection.ts';
 import { ok } from '../../../../src/core/errors/result.ts';
 import { createTestDirectory, runInProcess } from '../run-in-process.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { captureCommand } from '../../../../src/operations/access/exec.ts';
+import { captureCommand } from '../../../../src/engine/guests/scripts.ts';
 import { uuidOf } from '../../core/plan/model-lab.ts';
 import { twoNodes } from '../../engine/lab.ts';
 import { cliAfter } from '../model-cli.ts';

@@ -3,7 +3,7 @@ import { isDescribedBy, templateId, templateKey } from '../../../../src/core/cop
 import { chooseTemplate, findCacheObstacle } from '../../../../src/core/copy/templates.ts';
 import { desiredFromManifest } from '../../../../src/core/plan/desired.ts';
 import { emptyState } from '../../../../src/core/state/model.ts';
-import { allowedProvisionSteps } from '../../../../src/operations/apply/provision.ts';
+import { allowedProvisionSteps } from '../../../../src/engine/converge/provision.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
 import { resolved } from '../../engine/lab.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';

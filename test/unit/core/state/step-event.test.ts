@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { bringUp, lab, oneNode, startedLab, stateRequest, valueOf } from '../../engine/lab.ts';
 
 const told = (it) =>

@@ -1,13 +1,13 @@
 import { describe, expect, test, vi } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { adopt } from '../../../../src/operations/inspect/adopt.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { restoreDisk } from '../../../../src/operations/disk/disk.ts';
-import { destroy, purge } from '../../../../src/operations/nodes/destroy.ts';
+import { destroy, purge } from '../../../../src/engine/lifecycle/destroy.ts';
 import { recover } from '../../../../src/operations/inspect/recover.ts';
 import { readBestEffortState } from '../../../../src/engine/inspect/state.ts';
-import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
+import { start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
 import { injectFault } from '../../../../src/operations/fault/faults.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';

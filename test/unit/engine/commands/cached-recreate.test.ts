@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { knowsPeer } from '../../../../src/core/guest/pending.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { retryCommands } from '../../../../src/ui/outcomes.ts';
 import { modelTemplateRoot } from '../../../fakes/model-templates.ts';
 import { cachedRecreate, cachedUp, labWithCacheOf, withTimes } from '../cached-lab.ts';

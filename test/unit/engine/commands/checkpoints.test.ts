@@ -1,7 +1,7 @@
-import { computePlan } from '../../../../src/operations/apply/compute-plan.ts';
+import { computePlan } from '../../../../src/engine/converge/compute-plan.ts';
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { planCache } from '../../../../src/operations/copies/cache-plan.ts';
+import { planCache } from '../../../../src/operations/apply/cache/plan.ts';
 import { failedOutcomeJson, operationOutcome } from '../../../../src/ui/outcomes.ts';
 import { modelBudgetFile, modelTemplateBytes } from '../../../fakes/model-templates.ts';
 import { cachedRecreate, cachedUp, labWithCacheOf, withTimes } from '../cached-lab.ts';

@@ -1,12 +1,12 @@
 import { expect, test, vi } from 'vitest';
 import { frozenFiles, frozenLabSchema } from '../../../../src/core/copy/model.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { startCopy } from '../../../../src/operations/copies/copy.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { startCopy } from '../../../../src/engine/copies/copy.ts';
 import { exportLab } from '../../../../src/operations/copies/export.ts';
-import { copyForManifest } from '../../../../src/operations/copies/up-from.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
-import { start, stop, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { copyForManifest } from '../../../../src/engine/copies/up-from.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
+import { start, stop, suspend } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { hostKeyEntries } from '../../../../src/engine/inspect/guests.ts';
 import { copyInto, freeze, otherLab, sendFrozen } from '../copy.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy, previewDestruction, purge } from '../../../../src/operations/nodes/destroy.ts';
-import { stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy, previewDestruction, purge } from '../../../../src/engine/lifecycle/destroy.ts';
+import { stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { bringUp, lab, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { importDisk } from '../../../../src/operations/disk/import.ts';
 import { exportDisk } from '../../../../src/operations/disk/read.ts';
 import { restoreDisk } from '../../../../src/operations/disk/disk.ts';
-import { start, stop, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { start, stop, suspend } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { oneNode, reasonsOf, startedLab, stateRequest, valueOf } from '../lab.ts';

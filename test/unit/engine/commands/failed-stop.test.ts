@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
 import { oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 /** Ports of a host on which no VM can be stopped. */

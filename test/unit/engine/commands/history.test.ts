@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { history, operationDetails } from '../../../../src/engine/inspect/history.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { historyText, operationHistoryText } from '../../../../src/operations/inspect/history-view.ts';
 import { bringUp, lab, oneNode, reasonsOf, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { savedLab, succeed } from '../../cli/snapshot-lab.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { allResources } from '../../../../src/core/state/resources.ts';
-import { destroy, purge } from '../../../../src/operations/nodes/destroy.ts';
-import { restart, start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { destroy, purge } from '../../../../src/engine/lifecycle/destroy.ts';
+import { restart, start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { oneNode, reasonsOf, startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 test('stop shuts down every VM, and start boots the same VMs again', async () => {

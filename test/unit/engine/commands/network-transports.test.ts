@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { planBridgeUninstall, planConnect, planDisconnect } from '../../../../src/operations/network/host-network.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { cloneLab } from '../../../../src/operations/copies/clone.ts';
 import { capture } from '../../../../src/operations/network/capture.ts';
 import { createHostNetwork } from '../../../../src/host/network/devices.ts';

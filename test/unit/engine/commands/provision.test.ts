@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { provision } from '../../../../src/operations/access/exec.ts';
+import { stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { provision } from '../../../../src/engine/guests/scripts.ts';
 import { bringUp, lab, reasonsOf, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 let testLab;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
-import { localGuestAccess } from '../../../../src/operations/access/guests.ts';
+import { localGuestAccess } from '../../../../src/engine/guests/guests.ts';
 import { serveProxy } from '../../../../src/operations/access/proxy.ts';
 import { cliAfter } from '../../cli/model-cli.ts';
 import { oneNode, reasonsOf } from '../lab.ts';

@@ -1,8 +1,8 @@
-import { computePlan } from '../../../../src/operations/apply/compute-plan.ts';
+import { computePlan } from '../../../../src/engine/converge/compute-plan.ts';
 import { expect, test } from 'vitest';
 import { predictsRebuild } from '../../../../src/core/copy/cache-setting.ts';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { planCache, planRebuild } from '../../../../src/operations/copies/cache-plan.ts';
+import { planCache, planRebuild } from '../../../../src/operations/apply/cache/plan.ts';
 import { baseImagePath } from '../../../../src/engine/steps/base-images.ts';
 import { rebuildPlanLines } from '../../../../src/ui/steps.ts';
 import { cachedRecreate, cachedUp, labWithCacheOf, withTimes } from '../cached-lab.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { allResources } from '../../../../src/core/state/resources.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { lastState, startedLab, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { destroy, purge } from '../../../../src/operations/nodes/destroy.ts';
-import { refreshSshConfig } from '../../../../src/operations/access/guests.ts';
+import { destroy, purge } from '../../../../src/engine/lifecycle/destroy.ts';
+import { refreshSshConfig } from '../../../../src/engine/guests/guests.ts';
 import { bringUp, lab, oneNode, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 let testLab;

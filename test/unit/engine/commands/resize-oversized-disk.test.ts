@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { oneNode, startedLab, upRequest, valueOf } from '../lab.ts';
 
 test('an oversized disk reports the size to request, and resize succeeds with that size', async () => {

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy, purge } from '../../../../src/operations/nodes/destroy.ts';
-import { stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy, purge } from '../../../../src/engine/lifecycle/destroy.ts';
+import { stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { bringUp, lab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const manifest = `all:

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { allResources } from '../../../../src/core/state/resources.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { start } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { start } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import {
   bringUp,
   lab,

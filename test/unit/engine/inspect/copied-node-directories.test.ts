@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { adopt } from '../../../../src/operations/inspect/adopt.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { readBestEffortState } from '../../../../src/engine/inspect/state.ts';
-import { runLifecycleCommand } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
+import { runLifecycleCommand } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { modelCli } from '../../cli/model-cli.ts';

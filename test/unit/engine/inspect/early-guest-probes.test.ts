@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { converge, startPrefetch } from '../../../../src/operations/apply/converge.ts';
+import { converge, startPrefetch } from '../../../../src/engine/converge/converge.ts';
 import { type Lab, startedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 interface Looks {

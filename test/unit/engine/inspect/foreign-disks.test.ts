@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { deleteDiskSnapshot, restoreDisk } from '../../../../src/operations/disk/disk.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { exportDisk, listDisks } from '../../../../src/operations/disk/read.ts';
-import { restart, start } from '../../../../src/operations/nodes/lifecycle.ts';
+import { restart, start } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { oneNode, startedLab, stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 const snapshot = 'paddock-reset-20251231T000000Z';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
+import { start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
 import { warningReasons } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 

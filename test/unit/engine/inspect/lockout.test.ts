@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, test, vi } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
 import { watchBoot } from '../../../../src/engine/inspect/boot.ts';
 import { cachedUp } from '../cached-lab.ts';
 import { lab, valueOf } from '../lab.ts';

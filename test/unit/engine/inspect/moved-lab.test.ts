@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
-import { findGuest, findGuests } from '../../../../src/operations/access/guests.ts';
-import { restart, start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
+import { findGuest, findGuests } from '../../../../src/engine/guests/guests.ts';
+import { restart, start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
 import { oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const detail = 'a VM with its UUID runs from another lab directory, /home/u/original (pid 7)';

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { destroy, purge } from '../../../../src/operations/nodes/destroy.ts';
-import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { destroy, purge } from '../../../../src/engine/lifecycle/destroy.ts';
+import { start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { listLabVms } from '../../../../src/engine/inspect/orphans.ts';
 import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { deleteDiskSnapshot, restoreDisk } from '../../../../src/operations/disk/disk.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { exportDisk } from '../../../../src/operations/disk/read.ts';
-import { restart, start } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
+import { restart, start } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
 import { warningText } from '../../../fakes/warning-text.ts';
 import { oneNode, reasonsOf, startedLab, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
-import { start } from '../../../../src/operations/nodes/lifecycle.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
+import { start } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
 import { stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 

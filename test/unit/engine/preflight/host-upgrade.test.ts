@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
 import { bringUp, lab, oneNode, reasonsOf, upRequest, valueOf } from '../lab.ts';
 

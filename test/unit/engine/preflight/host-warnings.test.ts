@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { lab, oneNode, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 function labOn(hypervisor) {

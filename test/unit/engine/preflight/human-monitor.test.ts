@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { restart, start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { restart, start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { modelFeatures } from '../../../fakes/model-hypervisor.ts';
 import { bringUp, lab, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 

@@ -1,7 +1,7 @@
-import { computePlan } from '../../../../src/operations/apply/compute-plan.ts';
+import { computePlan } from '../../../../src/engine/converge/compute-plan.ts';
 import { expect, test } from 'vitest';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { addPreflightBlockers } from '../../../../src/engine/assess/plan-blockers.ts';
 import { findMissingImages } from '../../../../src/engine/preflight/images.ts';
 import { baseImagePath } from '../../../../src/engine/steps/base-images.ts';

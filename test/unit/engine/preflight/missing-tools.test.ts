@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
-import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 function withoutSsh(fixture) {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { bringUp, lab, startedLab, upRequest } from '../lab.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { restart, start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { changeFaults } from '../../../../src/operations/network/faults.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { restart, start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { changeFaults } from '../../../../src/engine/network/faults.ts';
 import { bringUp, oneNode, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 /** A lab whose node has been running since Paddock 0.1. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { restart, start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { restart, start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { lab, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 import { positionOf } from '../../../fakes/position.ts';
 

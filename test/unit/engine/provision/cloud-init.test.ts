@@ -5,7 +5,7 @@ import { waitForCloudInit } from '../../../../src/engine/provision/cloud-init.ts
 import { cachedUp } from '../cached-lab.ts';
 import { lab, resolved, valueOf } from '../lab.ts';
 import { apply, provision, statuses, withSteps } from './steps-lab.ts';
-import { provision as runScript } from '../../../../src/operations/access/exec.ts';
+import { provision as runScript } from '../../../../src/engine/guests/scripts.ts';
 
 const step = 'name: a, run: one';
 const minuteMs = 60_000;

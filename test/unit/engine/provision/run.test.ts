@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { withProvisioning } from '../../../../src/core/state/provisioning.ts';
-import { stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/operations/snapshot/restore.ts';
 import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { retryCommands } from '../../../../src/ui/outcomes.ts';

@@ -1,7 +1,7 @@
-import { computePlan } from '../../../../src/operations/apply/compute-plan.ts';
+import { computePlan } from '../../../../src/engine/converge/compute-plan.ts';
 import { prepareProvisioning } from '../../../../src/core/provision/prepare.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { provisionSteps } from '../../../../src/operations/apply/provision.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { provisionSteps } from '../../../../src/engine/converge/provision.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';
 import { resolved, upRequest, valueOf } from '../lab.ts';
 

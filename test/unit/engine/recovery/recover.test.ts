@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { recover } from '../../../../src/operations/inspect/recover.ts';
-import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { createCrashTrigger } from '../../../crash/crash-trigger.ts';
 import { withCrashPoints } from '../../../crash/crash-ports.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { operationDetails } from '../../../../src/engine/inspect/history.ts';
-import { status as labStatus } from '../../../../src/operations/inspect/status.ts';
+import { status as labStatus } from '../../../../src/engine/inspect/status.ts';
 import { operationHistoryText } from '../../../../src/operations/inspect/history-view.ts';
 import { plainNodes, valueOf } from '../lab.ts';
 import { cliAfter } from '../../cli/model-cli.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { recordedState } from '../../../../src/core/state/queries.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { lab, oneNode, upRequest, valueOf } from '../lab.ts';
 
 test('a canceled wait for the guest stays pending and is not an error', async () => {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { restart, start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { restart, start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { orDiskFull } from '../../../../src/engine/steps/disk-full.ts';
 import { lab, oneNode, startedLab, stateRequest, stoppedLab, upRequest } from '../lab.ts';
 import { diskFullPoliciesOf, interceptCommits } from '../commit-spy.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { acquireFence } from '../../../../src/core/state/operations.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { shouldRetryUnderLock } from '../../../../src/engine/runtime/mutation.ts';
 import { createFakeProcesses, fakeIdentity } from '../../../fakes/fake-processes.ts';
 import { modelDocument } from '../../../fakes/model-document.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
-import { stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
+import { stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
 
 test('logs are trimmed in the directories of existing nodes', async () => {

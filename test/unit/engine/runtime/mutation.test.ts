@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { adopt } from '../../../../src/operations/inspect/adopt.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy, purge } from '../../../../src/operations/nodes/destroy.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy, purge } from '../../../../src/engine/lifecycle/destroy.ts';
 import { deleteDiskSnapshot, deleteRetainedDisk, restoreDisk } from '../../../../src/operations/disk/disk.ts';
-import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { recover } from '../../../../src/operations/inspect/recover.ts';
 import { withLock } from '../../../../src/engine/runtime/lock.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { isReseedDue } from '../../../../src/core/guest/wake.ts';
-import { findGuest, findGuests } from '../../../../src/operations/access/guests.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
-import { resume, start, stop, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { findGuest, findGuests } from '../../../../src/engine/guests/guests.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
+import { resume, start, stop, suspend } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/operations/snapshot/restore.ts';
 import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { lab, plainNodes, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';

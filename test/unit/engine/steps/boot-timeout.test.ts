@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { withoutHost } from '../../../../src/core/archive/portable.ts';
-import { restart, start } from '../../../../src/operations/nodes/lifecycle.ts';
+import { restart, start } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/operations/snapshot/restore.ts';
 import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { sha256 } from '../../../fakes/model-ports.ts';

@@ -2,8 +2,8 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { relaunchLine } from '../../../../src/core/guest/boot-console.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { restart, resume, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { restart, resume, suspend } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { failedOutcomeJson, operationOutcome } from '../../../../src/ui/outcomes.ts';
 import { type Lab, lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { reformatBlocker, maxSnapshots } from '../../../../src/core/spec/disks.ts';
 import { deleteDiskSnapshot, restoreDisk } from '../../../../src/operations/disk/disk.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
-import { stop } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
+import { stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { oneNode, stateRequest, stoppedLab, upRequest, valueOf } from '../lab.ts';
 

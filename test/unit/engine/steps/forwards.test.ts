@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { failure } from '../../../../src/core/errors/result.ts';
 import { activeForwards } from '../../../../src/core/state/queries.ts';
-import { start, stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 
 let testLab;

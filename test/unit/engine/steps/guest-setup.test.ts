@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { start } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { start } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, reasonsOf, startedLab, stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { restart, start, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { restart, start, suspend } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
 import { bringUp, lab, oneNode, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';
 
 const withHeadroom = oneNode.replace('256MiB', '512MiB');

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ok } from '../../../../src/core/errors/result.ts';
-import { resume, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { resume, suspend } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/operations/snapshot/restore.ts';
 import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { bringUp, lab, oneNode, stateRequest, valueOf } from '../lab.ts';

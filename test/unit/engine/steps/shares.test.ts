@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { restart, stop } from '../../../../src/operations/nodes/lifecycle.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { restart, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 

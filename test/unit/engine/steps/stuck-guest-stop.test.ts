@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { fail, failure } from '../../../../src/core/errors/result.ts';
 import { relaunchLine } from '../../../../src/core/guest/boot-console.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { oneNode, startedLab, upRequest, valueOf } from '../lab.ts';
 
 const noDevice = 'No bootable device.';

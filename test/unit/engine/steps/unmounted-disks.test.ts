@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
 import { fail, ok } from '../../../../src/core/errors/result.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
-import { restart, resume, start, stop, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
+import { restart, resume, start, stop, suspend } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { restoreSnapshot } from '../../../../src/operations/snapshot/restore.ts';
 import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
 import { bringUp, lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { describeFailure } from '../../../../src/core/errors/catalog.ts';
-import { destroy } from '../../../../src/operations/nodes/destroy.ts';
-import { findGuest, findGuests } from '../../../../src/operations/access/guests.ts';
-import { restart, resume, start, stop, suspend } from '../../../../src/operations/nodes/lifecycle.ts';
+import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
+import { findGuest, findGuests } from '../../../../src/engine/guests/guests.ts';
+import { restart, resume, start, stop, suspend } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { saveSnapshot } from '../../../../src/operations/snapshot/save.ts';
-import { status } from '../../../../src/operations/inspect/status.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { status } from '../../../../src/engine/inspect/status.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { createManualClock } from '../../../fakes/manual-clock.ts';
 import { warningReasons } from '../../../fakes/warning-text.ts';
 import { lab, oneNode, reasonsOf, startedLab, stateRequest, upRequest, valueOf } from '../lab.ts';

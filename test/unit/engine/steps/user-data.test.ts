@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { withUserData } from '../../../../src/core/manifest/model.ts';
-import { converge } from '../../../../src/operations/apply/converge.ts';
+import { converge } from '../../../../src/engine/converge/converge.ts';
 import { lab, oneNode, reasonsOf, resolved, upRequest, valueOf } from '../lab.ts';
 
 const bytes = Buffer.from('#!/bin/sh\necho hello\n');
