@@ -2,11 +2,12 @@ import { findCatalogImage, nearestImageName } from '../../src/core/image/catalog
 import { fail, ok } from '../../src/core/errors/result.ts';
 import type { ImageStore } from '../../src/ports/images.ts';
 import type { StoredImage } from '../../src/core/image/records.ts';
+import { modelCache } from './model-paths.ts';
 
 const mini: StoredImage = {
   alias: 'local-mini',
   arch: 'amd64',
-  file: '/home/u/.cache/paddock/images/sha256-mini.qcow2',
+  file: `${modelCache}/images/sha256-mini.qcow2`,
   digest: 'sha256:mini',
   virtualSizeBytes: 2 ** 29,
   boot: 'bios',
@@ -50,7 +51,7 @@ export function modelImages(): ImageStore {
     async create({ name, ...description }, write) {
       const alias = `local-${name}`;
       if (cached.has(alias)) return fail({ reason: 'image_exists', alias, digest: mini.digest, other: null });
-      const file = await write(`/home/u/.cache/paddock/images/.incoming-${(stagings += 1)}`);
+      const file = await write(`${modelCache}/images/.incoming-${(stagings += 1)}`);
       if (!file.ok) return file;
       cached.add(alias);
       return ok({ ...mini, ...description, alias, file: file.value });

@@ -19,6 +19,7 @@ import { recordEffect, type ModelHost, modelIdentity } from './model-host.ts';
 import { modelHypervisor } from './model-hypervisor.ts';
 import { modelStepHost } from './model-steps.ts';
 import { modelTemplates } from './model-templates.ts';
+import { modelCache, modelLabHome } from './model-paths.ts';
 
 export interface ModelPorts extends EnginePorts {
   readonly seen: Event[];
@@ -124,9 +125,9 @@ export function modelPorts(host: ModelHost, options: ModelOptions): ModelPorts {
 }
 
 const modelLayout = {
-  home: '/home/u/.paddock',
-  cache: '/home/u/.cache/paddock',
-  absolute: (relative: string) => `/home/u/.paddock/${relative}`,
+  home: modelLabHome,
+  cache: modelCache,
+  absolute: (relative: string) => `${modelLabHome}/${relative}`,
   socketPathLimit: 107,
   sockets: (uuid: Uuid) => ({
     monitor: `/run/p/${uuid.slice(0, 8)}.m`,

@@ -2,11 +2,12 @@ import { basename, dirname } from 'node:path';
 import { fail, ok } from '../../src/core/errors/result.ts';
 import type { TemplateStore } from '../../src/ports/templates.ts';
 import { type ModelHost, recordEffect } from './model-host.ts';
+import { modelCache, modelUserHome } from './model-paths.ts';
 
-export const modelTemplateRoot = '/home/u/.cache/paddock/templates';
+export const modelTemplateRoot = `${modelCache}/templates`;
 export const modelTemplateBytes = 1000;
 /** A test sets the budget by writing this file of the model host. */
-export const modelBudgetFile = '/home/u/budget';
+export const modelBudgetFile = `${modelUserHome}/budget`;
 
 /** Templates on a model host. All saves share one staging directory. */
 export function modelTemplates(host: ModelHost): TemplateStore {

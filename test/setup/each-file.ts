@@ -1,6 +1,7 @@
 // Runs before each test file. A helper module may be loaded only once per worker, so per-file hooks belong here.
 import fc from 'fast-check';
 import { afterAll, vi } from 'vitest';
+import { removeModelRoot } from '../fakes/model-paths.ts';
 import { removeTemporaryDirectories } from '../fakes/temporary-directory.ts';
 import { seed } from './sampling.ts';
 import { byTier } from './tiers.ts';
@@ -15,4 +16,5 @@ afterAll(() => {
   vi.useRealTimers();
   vi.unstubAllEnvs();
   removeTemporaryDirectories();
+  removeModelRoot();
 });

@@ -4,6 +4,7 @@ import type { DiskSpec } from '../../../src/core/spec/spec.ts';
 import { labPaths } from '../../../src/core/state/paths.ts';
 import { copyOf, modelCli, type ModelCli } from '../../unit/cli/model-cli.ts';
 import { isRelease } from '../../setup/sampling.ts';
+import { modelLabHome } from '../../fakes/model-paths.ts';
 
 const shapes = [
   '',
@@ -69,7 +70,7 @@ test('after any edits, default commands never delete a persistent disk or swap a
         if (exit === 0) counted.done += 1;
         const after = attached(cli);
         for (const { file } of after) ever.add(file);
-        const gone = [...ever].filter((file) => !cli.host.files.has(`/home/u/.paddock/${file}`));
+        const gone = [...ever].filter((file) => !cli.host.files.has(`${modelLabHome}/${file}`));
         expect(gone, line).toEqual([]);
         for (const { spec, file } of before) {
           const now = after.find((each) => each.spec.id === spec.id);

@@ -1,6 +1,9 @@
+import { existsSync, realpathSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { expect, it, vi } from 'vitest';
 import { fail, failure, ok } from '../../../src/core/errors/result.ts';
 import { parseGuestCheck } from '../../../src/core/guest/check.ts';
+import { labPaths } from '../../../src/core/state/paths.ts';
 import { modelCli } from './model-cli.ts';
 
 const denied = { kind: 'none', failures: [failure('share_needs_root', { server: 'virtiofsd', problem: 'denied' })] };
@@ -287,4 +290,11 @@ it.each([
   expect(await idsAfter('recreate --yes')).toEqual([1500, ids[1]]);
   edit('node_admin_uid: 1500', 'vm_shares: []');
   expect(await idsAfter('recreate --yes --delete-persistent')).toEqual([88, undefined]);
+});
+
+it("the model's record of accepted access is a real file below the temporary directory", async () => {
+  const lab = await sharingLab(current, [writable]);
+  expect(await lab.run('up')).toMatchObject({ exit: 0 });
+  const record = lab.ports.layout.absolute(labPaths.acceptedAccess);
+  expect([record.startsWith(`${realpathSync(tmpdir())}/`), existsSync(record)]).toEqual([true, true]);
 });

@@ -3,6 +3,7 @@ import { twoNodes } from '../../engine/lab.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { cliAfter, copyOf, modelCli } from '../model-cli.ts';
 import { labWithRetainedDisk, addOlderRetainedDisk, runSuccessfully } from '../retained-disk.ts';
+import { modelLabHome } from '../../../fakes/model-paths.ts';
 
 const line = 'disk delete meta /data';
 
@@ -32,7 +33,7 @@ test('deletes a disk detached by recreate while the node runs, leaving the attac
   const vms = new Map(cli.host.vms);
   const own = cli.state()?.nodes['meta']?.disks[0]?.file ?? '';
   await runSuccessfully(cli, `${line} --yes`);
-  expect([cli.host.files.has(`/home/u/.paddock/${own}`), cli.host.files.has(`/home/u/.paddock/${older}`)]).toEqual([
+  expect([cli.host.files.has(`${modelLabHome}/${own}`), cli.host.files.has(`${modelLabHome}/${older}`)]).toEqual([
     ...[true, false],
   ]);
   expect(cli.host.vms).toEqual(vms);
@@ -64,7 +65,7 @@ test('a retry after a kill at any point deletes the same disk and keeps the olde
     expect(await cli.run(`${line} --yes`), where).toMatchObject({ exit: 0 });
     expect([where, cli.host.files.has(file)]).toEqual([where, false]);
     expect(cli.state()?.retained.map((disk) => disk.file)).toEqual([older]);
-    expect(cli.host.files.has(`/home/u/.paddock/${older}`)).toBe(true);
+    expect(cli.host.files.has(`${modelLabHome}/${older}`)).toBe(true);
   }
 });
 
@@ -99,7 +100,7 @@ test('lists the disk and refuses without a terminal or --yes', async () => {
   });
   expect(asked).toEqual([
     'persistent disk /data of meta, 1GiB, retained 2026-01-01 00:00 UTC',
-    `  deletes  ${file.replace('/home/u/.paddock/', '')}, last written 2026-01-01 00:00 UTC`,
+    `  deletes  ${file.slice(modelLabHome.length + 1)}, last written 2026-01-01 00:00 UTC`,
     '  keeps    every node and every other disk',
   ]);
   expect(cli.host.files.has(file)).toBe(true);

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { oneNode } from '../../engine/lab.ts';
 import { cliAfter, modelCli } from '../model-cli.ts';
+import { modelLabHome } from '../../../fakes/model-paths.ts';
 
 const old = 'paddock-reset-20251231T000000Z';
 
@@ -52,9 +53,9 @@ test('the suggestion from up rebuilds a node that never ran and lost its root di
 
 test('plan reports shares that block up before anything is created', async () => {
   const cli = modelCli();
-  const shares = 'vm_shares: [{ host: /nowhere, guest: /a }, { host: /home/u/.paddock/keys, guest: /b }]';
+  const shares = `vm_shares: [{ host: /nowhere, guest: /a }, { host: ${modelLabHome}/keys, guest: /b }]`;
   cli.manifests.set('paddock.yml', oneNode.replace('nodename: meta', `nodename: meta\n      ${shares}`));
-  cli.host.files.set('/home/u/.paddock/keys', 'folder 1');
+  cli.host.files.set(`${modelLabHome}/keys`, 'folder 1');
   const { blocked } = (await cli.run('plan')).answer;
   expect(blocked).toMatchObject([{ reason: 'share_overlap' }, { reason: 'share_source' }]);
   expect(await cli.run('up')).toMatchObject({ exit: 4, answer: { reason: 'share_overlap' } });

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { twoNodes } from '../../engine/lab.ts';
 import { cliAfter } from '../model-cli.ts';
 import { labWithRetainedDisk, addOlderRetainedDisk, runSuccessfully } from '../retained-disk.ts';
+import { modelLabHome } from '../../../fakes/model-paths.ts';
 
 const deletion = 'disk delete meta /data';
 
@@ -28,7 +29,7 @@ test.each([
     const { phase, disks } = cli.state()?.nodes['meta'] ?? {};
     const disk = disks?.[0];
     expect([phase, disk?.state, disk?.outputs['reattached']]).toEqual(['committed', 'complete', undefined]);
-    expect(`/home/u/.paddock/${disk?.file ?? ''}`).not.toBe(file);
+    expect(`${modelLabHome}/${disk?.file ?? ''}`).not.toBe(file);
     expect((await cli.run('status meta')).answer.nodes).toMatchObject([{ observed: 'running', warnings: [] }]);
   },
 );
@@ -41,7 +42,7 @@ test('explains that newer retained disks must be deleted before an older lost di
   expect(await cli.store.commit(state, { ...state, version: state.version + 1, retained })).toMatchObject({
     ok: true,
   });
-  cli.host.files.delete(`/home/u/.paddock/${older}`);
+  cli.host.files.delete(`${modelLabHome}/${older}`);
   cli.manifests.set('paddock.yml', twoNodes.replace('size: 1GiB', 'size: 1GiB, fs: ext4'));
   expect(await cli.run('up meta')).toMatchObject({
     answer: {

@@ -1,5 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { modelCli } from '../model-cli.ts';
+import { modelLabHome } from '../../../fakes/model-paths.ts';
 
 const manifest = (disks) => `all:
   vars: { vm_image: local-mini, vm_cpu: 1, vm_mem: 256MiB, vm_disk: 1GiB }
@@ -41,7 +42,7 @@ function attached(cli) {
 }
 
 function fileExists(cli, file) {
-  return cli.host.files.has(`/home/u/.paddock/${file}`);
+  return cli.host.files.has(`${modelLabHome}/${file}`);
 }
 
 /** Builds a state in which a retained disk was attached although its spec is not persistent. */

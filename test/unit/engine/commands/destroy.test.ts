@@ -6,6 +6,7 @@ import { destroy, previewDestruction, purge } from '../../../../src/engine/lifec
 import { stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { bringUp, lab, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { modelLabHome } from '../../../fakes/model-paths.ts';
 
 const hashOf = async (fixture, command, changes = {}) =>
   valueOf(await previewDestruction(fixture.ports, { command, request: stateRequest(changes) })).planHash;
@@ -55,7 +56,7 @@ describe('a confirmation', () => {
 test('retained disks of earlier nodes are deleted only with the whole lab and on request', async () => {
   const fixture = await startedLab(twoNodes);
   const { retained } = valueOf(await destroy(fixture.ports, stateRequest({ scope: ['meta'] })));
-  const file = `/home/u/.paddock/${retained[0]?.file ?? ''}`;
+  const file = `${modelLabHome}/${retained[0]?.file ?? ''}`;
   valueOf(await destroy(fixture.ports, stateRequest()));
   expect(fixture.host.files.has(file)).toBe(true);
   const report = valueOf(await destroy(fixture.ports, stateRequest({ deletePersistent: true })));

@@ -3,6 +3,7 @@ import { allResources } from '../../../../src/core/state/resources.ts';
 import { destroy, purge } from '../../../../src/engine/lifecycle/destroy.ts';
 import { restart, start, stop } from '../../../../src/engine/lifecycle/lifecycle.ts';
 import { oneNode, reasonsOf, startedLab, stateRequest, twoNodes, valueOf } from '../lab.ts';
+import { modelLabHome } from '../../../fakes/model-paths.ts';
 
 test('stop shuts down every VM, and start boots the same VMs again', async () => {
   const fixture = await startedLab(twoNodes);
@@ -61,7 +62,7 @@ test('destroy removes the listed resources, retains persistent disks and moves t
     ['meta', '/data', 2 ** 30],
   ]);
   const disk = report.retained[0]?.file ?? '';
-  expect(fixture.host.files.has(`/home/u/.paddock/${disk}`)).toBe(true);
+  expect(fixture.host.files.has(`${modelLabHome}/${disk}`)).toBe(true);
   expect([...fixture.host.files.keys()].filter((file) => file.includes('/nodes/meta-'))).toEqual([]);
   const history = fixture.store.history;
   const marked = history.findIndex((state) => state.nodes['meta']?.phase === 'destroyed');
@@ -98,7 +99,7 @@ test('destroy keeps all resources of a node whose VM may still be running', asyn
 test('removal stops at an unknown file and can be resumed', async () => {
   const fixture = await startedLab(twoNodes);
   const folder = fixture.store.history.at(-1)?.nodes['node-1']?.folder ?? '';
-  const effect = `remove /home/u/.paddock/${folder}/node.json`;
+  const effect = `remove ${modelLabHome}/${folder}/node.json`;
   fixture.host.failing.set(effect, [{ reason: 'unknown_file', folder, names: ['notes.txt'], stays: 'folder' }]);
   const report = valueOf(await destroy(fixture.ports, stateRequest({ scope: ['node-1'] })));
   expect(report.failures.map((each) => [each.stage, each.failure.reason])).toEqual([
@@ -132,13 +133,13 @@ test('purge removes nodes, retained disks, keys and state', async () => {
 
 test.each([
   ['erase home', null, 'erase_home'],
-  ['remove /home/u/.paddock/', 'meta', 'remove_retained_disk'],
+  [`remove ${modelLabHome}/`, 'meta', 'remove_retained_disk'],
 ])('purge reports a failure of %s', async (effect, node, stage) => {
   const fixture = await startedLab(twoNodes);
   const { retained } = valueOf(await destroy(fixture.ports, stateRequest()));
   const full = effect === 'erase home' ? effect : `${effect}${retained[0]?.file ?? ''}`;
   fixture.host.failing.set(full, [
-    { reason: 'unknown_file', folder: '/home/u/.paddock/keys', names: ['mine'], stays: 'everything' },
+    { reason: 'unknown_file', folder: `${modelLabHome}/keys`, names: ['mine'], stays: 'everything' },
   ]);
   const report = valueOf(await purge(fixture.ports, stateRequest()));
   expect(report.status).not.toBe('complete');

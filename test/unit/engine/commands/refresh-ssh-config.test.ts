@@ -3,6 +3,7 @@ import { fail, failure, ok } from '../../../../src/core/errors/result.ts';
 import { destroy, purge } from '../../../../src/engine/lifecycle/destroy.ts';
 import { refreshSshConfig } from '../../../../src/engine/guests/guests.ts';
 import { bringUp, lab, oneNode, stateRequest, twoNodes, valueOf } from '../lab.ts';
+import { modelLabHome } from '../../../fakes/model-paths.ts';
 
 let testLab;
 let fragment;
@@ -21,7 +22,7 @@ function ports(changes = {}) {
     layout: testLab.ports.layout,
     store: testLab.ports.store,
     sshConfig: {
-      fragment: '/home/u/.paddock/keys/ssh_config',
+      fragment: `${modelLabHome}/keys/ssh_config`,
       current: () => Promise.resolve(ok(fragment)),
       write: (text) => {
         fragment = text;

@@ -9,6 +9,7 @@ import { createMemoryStore } from '../../../fakes/memory-store.ts';
 import { modelPorts } from '../../../fakes/model-ports.ts';
 import { lab, oneNode, reasonsOf, startedLab, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
 import { withProcesses } from '../../../fakes/with-processes.ts';
+import { modelLabHome } from '../../../fakes/model-paths.ts';
 
 async function labWithoutState() {
   const fixture = await startedLab(oneNode);
@@ -156,7 +157,7 @@ test('without a lab, destroy and purge do nothing, and start and stop report the
 test('purge checks for blockers before stopping anything', async () => {
   const fixture = await startedLab(twoNodes);
   fixture.host.failing.set('check home', [
-    { reason: 'unknown_file', folder: '/home/u/.paddock/keys', names: ['mine'], stays: 'everything' },
+    { reason: 'unknown_file', folder: `${modelLabHome}/keys`, names: ['mine'], stays: 'everything' },
   ]);
   expect(reasonsOf(await purge(fixture.ports, stateRequest()))).toEqual(['unknown_file']);
   expect([fixture.host.effects, fixture.host.vms.size]).toEqual([[], 2]);

@@ -7,6 +7,7 @@ import { converge } from '../../../../src/engine/converge/converge.ts';
 import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { warningText, warningTexts } from '../../../fakes/warning-text.ts';
 import { stateRequest, stoppedLab, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { modelCache } from '../../../fakes/model-paths.ts';
 
 const stopped = () => stoppedLab(twoNodes);
 
@@ -25,7 +26,7 @@ test.each(['start', 'up'])('%s refuses nodes whose base image is damaged, before
   const fixture = await stopped();
   const ports = withDamagedImages(fixture);
   const refused = await (command === 'start' ? start(ports, stateRequest()) : converge(ports, upRequest(twoNodes)));
-  const problem = 'is backed by /home/u/.cache/paddock/images/sha256-mini.qcow2, which is gone';
+  const problem = `is backed by ${modelCache}/images/sha256-mini.qcow2, which is gone`;
   expect(refused).toMatchObject({
     failures: ['meta', 'node-1'].map((node) => ({ reason: 'image_chain_broken', node, problem })),
   });

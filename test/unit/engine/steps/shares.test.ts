@@ -7,6 +7,7 @@ import { status } from '../../../../src/engine/inspect/status.ts';
 import { destroy } from '../../../../src/engine/lifecycle/destroy.ts';
 import { warningTexts } from '../../../fakes/warning-text.ts';
 import { bringUp, lab, oneNode, reasonsOf, stateRequest, twoNodes, upRequest, valueOf } from '../lab.ts';
+import { modelLabHome, modelUserHome } from '../../../fakes/model-paths.ts';
 
 const shares = 'vm_shares: [{ host: /srv/a, guest: /a }, { host: /srv/b, guest: /b, readonly: false }]';
 const sharing = oneNode.replace('nodename: meta', `nodename: meta\n      ${shares}`);
@@ -66,8 +67,8 @@ it('a misspelled directory leaves no partial node, so correcting the path is eno
 
 it.each([
   [
-    '/home/u',
-    "/home/u/.paddock. Paddock's own directories cannot be shared, even read-only. Share a directory beside it, or set PADDOCK_HOME and PADDOCK_CACHE outside the share",
+    modelUserHome,
+    `${modelLabHome}. Paddock's own directories cannot be shared, even read-only. Share a directory beside it, or set PADDOCK_HOME and PADDOCK_CACHE outside the share`,
   ],
   ['/srv/a/x', 'the share /srv/a of meta. Shares can overlap only if both are read-only'],
 ])('a share of %s is refused with a reason', async (source, why) => {
