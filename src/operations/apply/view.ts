@@ -4,7 +4,7 @@ import { formatCommand } from '../../ui/errors.ts';
 import { type FinalOutcome, operationOutcome, type Output, success } from '../../ui/outcomes.ts';
 import { planJson, planText, validateJson, validateText } from '../../ui/plan.ts';
 import { type ChangeViewContext, findingsExit, previewView, type ViewContext, type Views } from '../render.ts';
-import type { Applied } from './manifest.ts';
+import type { Applied } from './apply.ts';
 import type { Planned } from './work.ts';
 
 export const views: Views = {

@@ -25,7 +25,7 @@ export interface Planned extends CheckedPlan {
 }
 
 // `validate` and `plan` must not wait for the code of the other operations to load.
-const loadApply = () => import('./manifest.ts');
+const loadApply = () => import('./apply.ts');
 
 export const work = {
   ...plain({
@@ -37,7 +37,7 @@ export const work = {
     recreate: async (request, context) => (await loadApply()).apply('recreate', request, context),
     'recreate preview': async (request, context) => (await loadApply()).previewRebuild(request, context),
     provision: (request, context) =>
-      withPorts(context, async (ports) => (await loadApply()).applySteps(ports, request, context)),
+      withPorts(context, async (ports) => (await import('./steps.ts')).applySteps(ports, request, context)),
   }),
   ...inLab({
     async 'provision --script'(ports, request, context) {
