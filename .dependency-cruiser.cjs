@@ -68,7 +68,13 @@ module.exports = {
       severity: 'error',
       comment: 'shared work belongs in the engine or in lab, and context.operations calls another operation',
       from: { path: family },
-      to: { path: `^src/operations/[^/]+/|${dispatchers}`, pathNot: '^src/operations/$1/' },
+      to: { path: '^src/operations/[^/]+/', pathNot: '^src/operations/$1/' },
+    },
+    {
+      name: 'families-do-not-dispatch',
+      severity: 'error',
+      from: { path: family },
+      to: { path: dispatchers, dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'dispatch-is-explicit',

@@ -3,7 +3,7 @@ import type { Writable } from 'node:stream';
 import { scriptHostVariables, scriptInventory } from '../core/ansible/connections.ts';
 import { attempt } from '../core/base/primitives.ts';
 import { manifestVariable } from '../lab/environment.ts';
-import { readDynamicInventory } from '../operations/access/dynamic-inventory.ts';
+import { readDynamicInventory } from '../operations/dynamic-inventory.ts';
 import { commandFailureJson, failureLines } from '../ui/errors.ts';
 
 const usage = `Usage: paddock-inventory --list | --host NAME

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { readDynamicInventory } from '../../src/operations/access/dynamic-inventory.ts';
+import { readDynamicInventory } from '../../src/operations/dynamic-inventory.ts';
 import { firstRows, releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects, persistentDisk, workdirShare } from './projects.ts';
 import { openRig } from './run-sequence.ts';

@@ -2,8 +2,8 @@
 import type { AnsibleHost } from '../../core/ansible/connections.ts';
 import { ok, type Result } from '../../core/errors/result.ts';
 import { absoluteSshFiles, checkSshPath, type LabHost, type SshConfigHost } from '../../core/guest/ssh.ts';
-import type { ResolvedLab } from '../../core/manifest/model.ts';
 import type { LabState } from '../../core/state/model.ts';
+import { ansibleHosts } from '../../engine/guests/ansible-hosts.ts';
 import type { SshConfigPorts } from '../../engine/guests/guest-access.ts';
 import {
   labHosts,
@@ -116,18 +116,6 @@ export async function listAnsibleHosts(
   const { cwd } = context;
   const manifest = await loadManifest(ports.value, { file: file ?? (await lastManifestPath(ports.value, cwd)), cwd });
   return manifest.ok ? ok(ansibleHosts(manifest.value.desired, lab.value.state)) : manifest;
-}
-
-/** Pairs each host of the manifest with the connection to its node. Without a state, no host has a connection. */
-export function ansibleHosts({ nodes }: ResolvedLab, state: LabState | null): readonly AnsibleHost[] {
-  const connections = sshConfigHosts(state);
-  return nodes.map(({ hostKey, spec }) => ({
-    hostKey,
-    address: spec.address,
-    connection: connections.find(({ names }) => names[0] === spec.name) ?? null,
-    rootLogin: state?.lab?.applied[spec.name]?.spec.rootLogin,
-    privateInterface: state?.nodes[spec.name]?.guestSetup.outputs.privateInterface ?? undefined,
-  }));
 }
 
 /** Reads the state of an existing lab. The full set of ports is built only to diagnose a missing lab. */

@@ -19,7 +19,11 @@ import { loadProvisioning } from '../../lab/provisioning.ts';
 import type { OptionsOf } from '../specs.ts';
 import { noteManifest, noteMissingProxy } from './notes.ts';
 
-export type ApplyRequest = OptionsOf<'resize'> | OptionsOf<'reload'> | OptionsOf<'up'> | Omit<OptionsOf<'recreate'>, 'dryRun'>;
+export type ApplyRequest =
+  | OptionsOf<'resize'>
+  | OptionsOf<'reload'>
+  | OptionsOf<'up'>
+  | Omit<OptionsOf<'recreate'>, 'dryRun'>;
 
 /** For the commands that lack these options. */
 const unset = { wait: true, rollback: false, cache: undefined, fromLab: null };

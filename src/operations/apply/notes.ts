@@ -12,7 +12,8 @@ import type { LabPorts } from '../../lab/environment.ts';
 import { withMmapShares } from '../../lab/guest-dirs.ts';
 
 export function noteManifest({ events }: LabPorts, desired: ResolvedLab | null): void {
-  const notes = desired === null ? ['no manifest found; using the last applied configuration'] : foldNotices(desired.notices);
+  const notes =
+    desired === null ? ['no manifest found; using the last applied configuration'] : foldNotices(desired.notices);
   for (const text of notes) events.emit({ kind: 'note', text });
 }
 
@@ -27,7 +28,11 @@ export function noteMissingProxy({ events }: LabPorts, desired: ResolvedLab | nu
 }
 
 /** Follows the work, because a guest reports its kernel, and a step has its result, only then. */
-export async function noteNewNodes({ store, events }: LabPorts, request: PlannedRequest, { state }: Prefetch): Promise<void> {
+export async function noteNewNodes(
+  { store, events }: LabPorts,
+  request: PlannedRequest,
+  { state }: Prefetch,
+): Promise<void> {
   const after = await store.read();
   if (!state.ok || !after.ok) return;
   for (const warning of cargoWarnings(after.value, request.scope, request.provisioning))

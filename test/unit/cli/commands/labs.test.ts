@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { readDynamicInventory } from '../../../../src/operations/access/dynamic-inventory.ts';
+import { readDynamicInventory } from '../../../../src/operations/dynamic-inventory.ts';
 import { createStateStore } from '../../../../src/host/state/store.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';

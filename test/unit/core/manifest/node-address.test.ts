@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ansibleHosts } from '../../../../src/operations/access/connections.ts';
+import { ansibleHosts } from '../../../../src/engine/guests/ansible-hosts.ts';
 import { connectionInventory } from '../../../../src/core/ansible/connections.ts';
 import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';

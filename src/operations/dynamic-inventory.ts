@@ -1,20 +1,20 @@
 // Finds the hosts for the dynamic inventory. Problems are reported in the result, not as a failure: if this inventory
 // failed, Ansible would use the static inventory alone and connect to its addresses on the real network.
 import { dirname, resolve } from 'node:path';
-import type { DynamicInventory } from '../../core/ansible/connections.ts';
-import { failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { absoluteSshFiles, checkSshPath } from '../../core/guest/ssh.ts';
-import type { LabState } from '../../core/state/model.ts';
-import { composeReadOnly, composeState } from '../../lab/compose.ts';
-import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from '../../lab/environment.ts';
-import { lastManifestPath, loadManifest } from '../../lab/manifest.ts';
-import { chooseLab } from '../../lab/selection/selection.ts';
-import { rejectOnStall } from '../../lab/stall.ts';
-import { withLabAdvice } from '../advice.ts';
-import { operations } from '../call.ts';
-import { describeException, openContext } from '../open-context.ts';
-import { specs } from '../specs.ts';
-import { ansibleHosts } from './connections.ts';
+import type { DynamicInventory } from '../core/ansible/connections.ts';
+import { failure, type Failure, ok, type Result } from '../core/errors/result.ts';
+import { absoluteSshFiles, checkSshPath } from '../core/guest/ssh.ts';
+import type { LabState } from '../core/state/model.ts';
+import { ansibleHosts } from '../engine/guests/ansible-hosts.ts';
+import { composeReadOnly, composeState } from '../lab/compose.ts';
+import { type Environment, manifestVariable, type ReadOnlyPorts, type SelectedLab } from '../lab/environment.ts';
+import { lastManifestPath, loadManifest } from '../lab/manifest.ts';
+import { chooseLab } from '../lab/selection/selection.ts';
+import { rejectOnStall } from '../lab/stall.ts';
+import { withLabAdvice } from './advice.ts';
+import { operations } from './call.ts';
+import { describeException, openContext } from './open-context.ts';
+import { specs } from './specs.ts';
 
 export interface InventoryReport {
   readonly inventory: DynamicInventory;
