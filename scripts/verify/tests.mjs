@@ -12,6 +12,9 @@ import { weightOf } from './weights.mjs';
 
 const vitest = join(root, 'node_modules', '.bin', 'vitest');
 
+/** A test that writes its expected output cannot fail. Outside CI, Vitest would write a missing snapshot. */
+const withoutRecording = { UPDATE_SNAPSHOT: 'none', GENERATE: undefined, PADDOCK_TEST_RECORD: undefined };
+
 /** Returns each suite with the counts and results of all its files, including those that passed in an earlier run. */
 export async function runTests(selected, context) {
   const { checkout, revision, earlier, print } = context;
@@ -31,7 +34,7 @@ function openSuite(suite, { checkout, revision, resume, earlier, envOf }) {
   const { files, tier } = suite;
   const given = envOf(suite);
   const seed = seedOf(checkout, revision, tier, given);
-  const env = { ...given, ...tiers[tier].env, PADDOCK_TEST_SEED: seed };
+  const env = { ...given, ...tiers[tier].env, ...withoutRecording, PADDOCK_TEST_SEED: seed };
   const results = openResults(resultDirectory(checkout, revision, tier, seed));
   if (earlier !== null) {
     const old = openResults(resultDirectory(checkout, earlier.revision, tier, seed));

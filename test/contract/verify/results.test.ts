@@ -86,6 +86,17 @@ releaseTest('a result counts for another revision only on request, and never for
   expect(await resume()).toMatchObject({ passed: 4, ran: ['edited', 'same'] });
 });
 
+releaseTest('no test records its expected output, whatever the environment', async () => {
+  const { resume } = project({
+    snapshot: "test('draws', () => expect('text').toMatchFileSnapshot('missing.txt'));",
+    variables: "test('reads', () => expect(process.env.GENERATE ?? process.env.PADDOCK_TEST_RECORD).toBeUndefined());",
+  });
+  expect(await resume({ env: { UPDATE_SNAPSHOT: 'all', GENERATE: '1', PADDOCK_TEST_RECORD: 'a' } })).toMatchObject({
+    passed: 1,
+    notes: expect.arrayContaining(['snapshot.test.mjs: draws']),
+  });
+});
+
 const logsSeed = "fs.appendFileSync('log', `${process.env.PADDOCK_TEST_SEED} `);";
 
 releaseTest('a failure of the release tier is replayed with its seed, also by the commits that resume it', async () => {
