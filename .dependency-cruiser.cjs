@@ -133,10 +133,10 @@ module.exports = {
       name: 'library-imports-types',
       severity: 'error',
       comment:
-        "the library runs in the user's process, so it loads only itself, the specs, the version check and Node.js modules",
+        "the library runs in the user's process, so it loads only itself, the specs, the version check, birpc and Node.js modules",
       from: { path: '^src/library/' },
       to: {
-        pathNot: `^src/(library/|${specs}|core/spec/node-version\\.ts$)`,
+        pathNot: `^src/(library/|${specs}|core/spec/node-version\\.ts$)|^node_modules/birpc/`,
         dependencyTypesNot: ['type-only', 'core'],
       },
     },
