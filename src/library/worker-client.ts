@@ -1,11 +1,11 @@
 // Runs a call in a worker process. The state lock belongs to a process, and recovery relies on a failed owner being
 // dead, so only calls that take no lock share workers.
 import type { DisplayEvent } from '../core/events.ts';
-import type { WorkerReply, WorkerRequest } from '../operations/worker-protocol.ts';
+import type { CallerFunctions, WorkerReply, WorkerRequest } from '../operations/worker-protocol.ts';
 import { attempt, interruptedError, localError, PaddockError } from './error.ts';
 import type { ApprovalOptions, CallOptions, LabEvent } from './public-api.ts';
 import type { WorkerPool } from './worker-pool.ts';
-import { type CallMessage, type StartOptions, startWorker, type WorkerProcess } from './worker-process.ts';
+import { type StartOptions, startWorker, type WorkerProcess } from './worker-process.ts';
 
 interface WorkerOptions extends StartOptions {
   readonly signal: AbortSignal;
@@ -53,20 +53,21 @@ async function exchange(
     // After a late exception, the worker may be serving another call.
     if (isRunning) worker.stop();
   };
-  const handle = async (message: CallMessage): Promise<void> => {
-    if (message.kind === 'confirm') {
-      const answer: unknown = await approve?.({ command: message.command, lines: message.lines });
-      worker.send({ kind: 'answer', approved: answer === true });
-      return;
-    }
-    const event = publicEvent(message.event);
+  const fail = (error: unknown): false => {
+    callbackErrors.push(error);
+    abort();
+    return false;
+  };
+  const notify = async (event: LabEvent | null): Promise<void> => {
     if (event !== null) await Promise.all(listeners.map((listener) => listener?.(event)));
   };
-  const replied = worker.call(request, (message) => {
-    handle(message).catch((error: unknown) => {
-      callbackErrors.push(error);
-      abort();
-    });
+  const ask: CallerFunctions['confirm'] = async (question) => {
+    const answer: unknown = await approve?.(question);
+    return answer === true;
+  };
+  const replied = worker.call(request, {
+    notify: (event) => void notify(publicEvent(event)).catch(fail),
+    confirm: (question) => ask(question).catch(fail),
   });
   if (signal.aborted) abort();
   signal.addEventListener('abort', abort);

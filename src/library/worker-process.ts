@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
-import type { CallerMessage, WorkerMessage, WorkerReply, WorkerRequest } from '../operations/worker-protocol.ts';
+import { type BirpcReturn, createBirpc } from 'birpc';
+import type { CallerFunctions, WorkerFunctions, WorkerReply, WorkerRequest } from '../operations/worker-protocol.ts';
 
 export const workerPath = join(import.meta.dirname, 'worker.cjs');
 
@@ -16,9 +17,6 @@ export interface StartOptions {
   /** The pipes of the reapers that must wait for this worker. */
   readonly pipes?: readonly Writable[];
 }
-
-/** A message that precedes the reply. */
-export type CallMessage = Exclude<WorkerMessage, WorkerReply>;
 
 export async function startWorker({ env, input, pipes = [] }: StartOptions): Promise<WorkerProcess> {
   const child = spawn(process.execPath, [workerPath], {
@@ -36,6 +34,10 @@ export async function startWorker({ env, input, pipes = [] }: StartOptions): Pro
 
 export class WorkerProcess {
   readonly #child: ChildProcess;
+  readonly #rpc: BirpcReturn<WorkerFunctions, CallerFunctions, false>;
+  readonly #closed: Promise<void>;
+  /** Null between calls. */
+  #caller: CallerFunctions | null = null;
   #stderr = '';
   #isStopping = false;
 
@@ -43,6 +45,25 @@ export class WorkerProcess {
     this.#child = child;
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
       this.#stderr = (this.#stderr + text).slice(-maxStderrLength);
+    });
+    const functions: CallerFunctions = {
+      notify: (event) => this.#caller?.notify(event),
+      confirm: async (question) => (await this.#caller?.confirm(question)) ?? false,
+    };
+    this.#rpc = createBirpc(functions, {
+      // Sending fails only if the worker has exited, which `call` reports.
+      post: (message: object) => child.send(message, () => undefined),
+      // birpc would await a result before the first call, and an abort could then overtake that call.
+      on: (receive) => void child.on('message', receive),
+      // An operation has its own limits.
+      timeout: -1,
+      proxify: false,
+    });
+    this.#closed = new Promise((resolve) => {
+      child.once('close', () => {
+        this.#rpc.$close();
+        resolve();
+      });
     });
   }
 
@@ -54,39 +75,28 @@ export class WorkerProcess {
    * Returns null if the worker exits without a reply. Unless the worker stays for another call, waits for its exit, so
    * that the lock is available again. The worker keeps this process alive only during the call.
    */
-  call(request: WorkerRequest, onMessage: (message: CallMessage) => void): Promise<WorkerReply | null> {
+  async call(request: WorkerRequest, caller: CallerFunctions): Promise<WorkerReply | null> {
     const child = this.#child;
     const handles = [child, child.channel, child.stderr instanceof Socket ? child.stderr : null];
-    return new Promise((resolve) => {
-      let reply: WorkerReply | null = null;
-      const finish = (): void => {
-        child.off('message', receive).off('close', finish);
-        if (child.connected) for (const handle of handles) handle?.unref();
-        resolve(reply);
-      };
-      const receive = (message: WorkerMessage): void => {
-        if (message.kind === 'event' || message.kind === 'confirm') {
-          onMessage(message);
-          return;
-        }
-        reply = message;
-        if (message.stays) finish();
-      };
-      for (const handle of handles) handle?.ref();
-      child.on('message', receive).on('close', finish);
-      this.send({ kind: 'request', request });
-    });
+    for (const handle of handles) handle?.ref();
+    this.#caller = caller;
+    try {
+      const { reply, stays } = await this.#rpc.$call('call', request);
+      if (!stays) await this.#closed;
+      return reply;
+    } catch (error) {
+      if (this.#rpc.$closed) return null;
+      throw error;
+    } finally {
+      this.#caller = null;
+      if (child.connected) for (const handle of handles) handle?.unref();
+    }
   }
 
   /** The worker interrupts its call, if it has one, and exits. */
   stop(): void {
     this.#isStopping = true;
-    this.send({ kind: 'abort' });
-  }
-
-  /** Sending fails only if the worker has exited, which `call` reports. */
-  send(message: CallerMessage): void {
-    this.#child.send(message, () => undefined);
+    if (!this.#rpc.$closed) void this.#rpc.$callEvent('abort');
   }
 
   describeExit(): string {

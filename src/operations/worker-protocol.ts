@@ -1,4 +1,4 @@
-// The messages between the library and a worker process, which runs one call at a time.
+// The calls between the library and a worker process, which runs one call at a time.
 import type { DisplayEvent } from '../core/events.ts';
 import type { OpenedLab } from '../lab/environment.ts';
 import type { OperationName, RequestOf } from './call.ts';
@@ -18,7 +18,7 @@ export interface WorkerRequest {
   readonly lab: string | null;
   readonly remote: string | null;
   readonly opened?: OpenedLab;
-  /** True if the caller answers `confirm` messages. */
+  /** True if the caller answers `confirm`. */
   readonly canApprove: boolean;
   /** The worker may stay for another call. */
   readonly isShared?: boolean;
@@ -32,15 +32,18 @@ export interface ReapRequest extends Pick<WorkerRequest, 'cwd' | 'remote'> {
   readonly ownerPid: number;
 }
 
-export type CallerMessage =
-  | { readonly kind: 'request'; readonly request: WorkerRequest }
-  | { readonly kind: 'answer'; readonly approved: boolean }
-  | { readonly kind: 'abort' };
+export interface WorkerFunctions {
+  /** The worker exits after this answer, unless it `stays` for another call. */
+  call(request: WorkerRequest): Promise<{ readonly reply: WorkerReply; readonly stays: boolean }>;
+  /** The worker interrupts its call, if it has one, and exits. */
+  abort(): void;
+}
 
-export type WorkerMessage =
-  | { readonly kind: 'event'; readonly event: DisplayEvent }
-  | { readonly kind: 'confirm'; readonly command: string; readonly lines: readonly string[] }
-  | (WorkerReply & { readonly stays: boolean });
+/** The worker uses these during a call. */
+export interface CallerFunctions {
+  notify(event: DisplayEvent): void;
+  confirm(question: { readonly command: string; readonly lines: readonly string[] }): Promise<boolean>;
+}
 
 export type WorkerReply =
   | { readonly kind: 'result'; readonly json: unknown }
