@@ -14,12 +14,13 @@ import type { Layout } from '../../ports/state.ts';
 import { errorCode } from '../files/fs.ts';
 import { manifestNames } from '../files/inputs.ts';
 import { checkoutScratch, newScratchPath, removeLeftovers } from '../files/scratch-directory.ts';
+import { gitDirectoryOf, hasGit } from '../git/pointers.ts';
 import { readCheckoutSettings } from '../git/settings.ts';
 import { inEqualChunks } from '../provision/tree-archive.ts';
 import { labFile } from '../state/lab-file.ts';
 import { archiveCheckout } from './archive.ts';
 import { findSkippedHooks } from './hooks.ts';
-import { findRepositories, type GitHost, hasGit, locate, UnusableCheckout } from './repository.ts';
+import { findRepositories, type GitHost, UnusableCheckout } from './repository.ts';
 import { findUnfetched } from './unfetched.ts';
 
 const inheritedManifests = labFile(`${labDirectories.access}/source-manifests`);
@@ -58,7 +59,7 @@ export function createCheckouts(caller: Omit<GitHost, 'excluded'>, layout: Layou
     omitManifests: (paths) => inheritedManifests.write(layout.home, paths.join('\0')),
     removeLeftovers: () => removeLeftovers(location).catch(() => undefined),
     readSettings(checkout) {
-      const { gitDirectory } = locate(checkout.host);
+      const gitDirectory = gitDirectoryOf(checkout.host);
       return Promise.resolve(hasGit(checkout.host) ? readCheckoutSettings(checkout, gitDirectory, host.env) : []);
     },
     findUnfetched: (surveyed) => findUnfetched(host, layout, surveyed),

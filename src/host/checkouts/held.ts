@@ -4,7 +4,8 @@ import { lstat, readlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RepositorySurvey } from '../../core/checkouts/survey.ts';
 import { errorCode } from '../files/fs.ts';
-import { git, type GitHost, hasGit } from './repository.ts';
+import { hasGit } from '../git/pointers.ts';
+import { git, type GitHost } from './repository.ts';
 import { gitFileMode, startBlobHash } from './working-files.ts';
 
 type ChangedFile = RepositorySurvey['changes'][number]['files'][number];

@@ -9,8 +9,8 @@ import { realPath } from '../files/fs.ts';
 import { readGitLink } from '../git/checkout.ts';
 import { isFalse, listSettings, type Setting } from '../git/config.ts';
 import { listDirectory } from '../git/directories.ts';
-import { readPointer } from '../git/files.ts';
-import { type Env, safeOptions, safeVariables } from '../git/run.ts';
+import { hasGit, locateRepository, type RepositoryLocation } from '../git/pointers.ts';
+import { type Env, runLongGit } from '../git/run.ts';
 import { gitEnvironment } from '../git/settings.ts';
 
 export interface GitHost {
@@ -22,10 +22,7 @@ export interface GitHost {
   readonly signal: AbortSignal;
 }
 
-export interface Repository {
-  readonly tree: string;
-  readonly gitDirectory: string;
-  readonly commonDirectory: string;
+export interface Repository extends RepositoryLocation {
   readonly settings: readonly Setting[];
   /** Absolute. A tracked file may be missing, and a submodule is a directory. */
   readonly files: readonly string[];
@@ -64,14 +61,9 @@ export async function git(
   args: readonly string[],
   options: Pick<ProgramRequest, 'stdin' | 'accept' | 'env'> = {},
 ): Promise<string> {
-  const result = await programs.run({
-    executable: 'git',
-    arguments: [...safeOptions, '-C', directory, ...args],
+  const result = await runLongGit(programs, ['-C', directory, ...args], {
+    env: gitEnvironment(env),
     ...options,
-    env: { ...safeVariables, ...(options.env ?? gitEnvironment(env)) },
-    timeoutMs: 3_600_000,
-    maxStdoutBytes: 256 * 2 ** 20,
-    killOnParentExit: true,
     signal,
   });
   if (result.ok) return result.value.stdout;
@@ -88,7 +80,7 @@ export async function findRepositories(host: GitHost, checkout: Checkout): Promi
   const excluded = [...host.excluded.flatMap(realPaths), ...(checkout.guestDirs ?? []).map((path) => join(root, path))];
   const [repositories, trees] = [[] as Repository[], [root]];
   for (const tree of trees) {
-    const location = locate(tree);
+    const location = locateRepository(tree);
     if (!hasGit(tree)) throw new UnusableCheckout(tree, 'is not the top directory of a Git checkout');
     if (checkout.fromShare === true) requireInside(own, location);
     const repository = await readRepository({ ...host, excluded }, location);
@@ -106,20 +98,8 @@ function realPaths(path: string): string[] {
   return [join(realPath(dirname(path)), basename(path)), realPath(path)];
 }
 
-export function hasGit(directory: string): boolean {
-  return existsSync(join(directory, '.git'));
-}
-
-type Location = Pick<Repository, 'tree' | 'gitDirectory' | 'commonDirectory'>;
-
-export function locate(tree: string): Location {
-  const gitDirectory = resolve(tree, readPointer(join(tree, '.git'), 'gitdir: ') ?? '.git');
-  const commonDirectory = resolve(gitDirectory, readPointer(join(gitDirectory, 'commondir')) ?? '.');
-  return { tree, gitDirectory, commonDirectory };
-}
-
 /** A guest that has had the share may have pointed the repository at other files of the host. */
-function requireInside(own: readonly string[], { tree, gitDirectory, commonDirectory }: Location): void {
+function requireInside(own: readonly string[], { tree, gitDirectory, commonDirectory }: RepositoryLocation): void {
   const parts = ['.', 'info', 'objects', 'objects/pack'];
   const directories = parts.flatMap((part) => [join(gitDirectory, part), join(commonDirectory, part)]);
   const entries = directories.flatMap((each) => listDirectory(each).map(({ name }) => join(each, name)));
@@ -130,7 +110,7 @@ function requireInside(own: readonly string[], { tree, gitDirectory, commonDirec
     throw new UnusableCheckout(tree, 'borrows objects. Run git repack -a there, and delete objects/info/alternates');
 }
 
-async function readRepository(host: GitHost, location: Location): Promise<Repository> {
+async function readRepository(host: GitHost, location: RepositoryLocation): Promise<Repository> {
   const { tree, gitDirectory } = location;
   const located = [`--git-dir=${gitDirectory}`, `--work-tree=${tree}`];
   const read = async (separator: string, ...args: string[]): Promise<string[]> => {
@@ -178,7 +158,11 @@ async function readRepository(host: GitHost, location: Location): Promise<Reposi
 }
 
 /** Returns the commit, which is empty in a new repository. Refuses an unfinished operation. */
-async function readHead(host: GitHost, { tree, gitDirectory }: Location, located: readonly string[]): Promise<string> {
+async function readHead(
+  host: GitHost,
+  { tree, gitDirectory }: RepositoryLocation,
+  located: readonly string[],
+): Promise<string> {
   const stdin = ['HEAD', 'HEAD^{tree}', ...unfinishedRefs].map((name) => `${name}\n`).join('');
   const output = await git(host, tree, [...located, 'cat-file', '--batch-check=%(objectname)'], { stdin });
   const [commit = '', files, ...operations] = output.split('\n').map((line) => (line.includes(' ') ? '' : line));

@@ -6,8 +6,9 @@ import { maxNamedFiles, type RepositorySurvey } from '../../core/checkouts/surve
 import { type CheckoutWork, tagNamespace } from '../../core/checkouts/work.ts';
 import type { SurveyedCheckout } from '../../ports/checkouts.ts';
 import type { Layout } from '../../ports/state.ts';
+import { hasGit } from '../git/pointers.ts';
 import { findHeldObjects, findLackingFiles, type HeldObjects } from './held.ts';
-import { git, type GitHost, hasGit } from './repository.ts';
+import { git, type GitHost } from './repository.ts';
 
 type Piece = CheckoutWork['unfetched'][number];
 

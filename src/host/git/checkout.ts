@@ -7,7 +7,8 @@ import { isFilePath } from '../../core/manifest/value-readers.ts';
 import type { GitLink, SharedDirectory } from '../../core/shares/paths.ts';
 import { realPath, refuseSymlinks } from '../files/fs.ts';
 import { findGitDirectories } from './directories.ts';
-import { readPointer, readSmallFile } from './files.ts';
+import { readSmallFile } from './files.ts';
+import { readBackPointer, readCommonDirectory, readGitFile } from './pointers.ts';
 
 const maxSearchedDirectories = 100;
 
@@ -52,7 +53,7 @@ function readExtensions(config: string): readonly string[] {
 }
 
 export async function readGitLink(checkout: string): Promise<GitLink | null> {
-  const written = readPointer(join(checkout, '.git'), 'gitdir: ');
+  const written = readGitFile(checkout);
   // The path is printed.
   if (written === null || !isFilePath(written)) return null;
   const target = resolve(checkout, written);
@@ -74,9 +75,9 @@ export async function readGitLink(checkout: string): Promise<GitLink | null> {
  * Git records a path as it was typed, which on a Mac can be in another case.
  */
 async function recordsWorktree(repository: string, record: string, worktree: string): Promise<boolean> {
-  const [back, common] = [readPointer(join(record, 'gitdir')), readPointer(join(record, 'commondir'))];
+  const back = readBackPointer(record);
   if (back === null || basename(back) !== '.git') return false;
-  if (common === null || resolve(record, common) !== repository) return false;
+  if (readCommonDirectory(record) !== repository) return false;
   const recorded = dirname(resolve(record, back));
   if (!(await refuseSymlinks('/', [record, recorded])).ok) return false;
   const [one, other] = await Promise.all([recorded, worktree].map(statOrNull));

@@ -3,7 +3,7 @@ import { type Dirent, existsSync, readdirSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { attempt } from '../../core/base/primitives.ts';
 import type { GitDirectory } from '../../core/shares/upkeep.ts';
-import { readPointer } from './files.ts';
+import { readBackPointer } from './pointers.ts';
 
 /** A directory that has all of these is a Git directory. */
 export const gitDirectoryEntries = ['HEAD', 'objects'];
@@ -53,7 +53,7 @@ export function readWorktreeRecords(gitDirectory: string): readonly { name: stri
   const records = listDirectory(join(gitDirectory, 'worktrees')).filter((entry) => entry.isDirectory());
   return records.map(({ name }) => ({
     name,
-    gitFile: readPointer(join(gitDirectory, 'worktrees', name, 'gitdir')) ?? '',
+    gitFile: readBackPointer(join(gitDirectory, 'worktrees', name)) ?? '',
   }));
 }
 

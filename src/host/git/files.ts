@@ -12,21 +12,14 @@ export interface Sourced<T> {
 }
 
 const maxFileBytes = 1024 * 1024;
-const maxPointerBytes = 8192;
 
 /** Empty unless the path leads to a regular file within the limit. */
 export function readSmallFile(path: string): Buffer {
   return readRegularFile(realPath(path), maxFileBytes);
 }
 
-/** The path in a `.git` file, or in a worktree's `gitdir` or `commondir`, as it is written. Follows no link. */
-export function readPointer(file: string, prefix: '' | 'gitdir: ' = ''): string | null {
-  const text = readRegularFile(file, maxPointerBytes).toString();
-  const path = text.slice(prefix.length).replace(/[\r\n]+$/u, '');
-  return text.startsWith(prefix) && /^[^\n\0]+$/u.test(path) ? path : null;
-}
-
-function readRegularFile(path: string, limitBytes: number): Buffer {
+/** Follows no link. Empty unless the file is regular and within the limit. */
+export function readRegularFile(path: string, limitBytes: number): Buffer {
   const file = attempt(() => openSync(path, safeReadFlags));
   if (file === null) return Buffer.alloc(0);
   const stats = attempt(() => fstatSync(file));

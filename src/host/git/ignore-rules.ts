@@ -5,6 +5,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import ignore, { type Ignore } from 'ignore';
 import { attempt } from '../../core/base/primitives.ts';
 import { readSmallFile } from './files.ts';
+import { findWorkingTree, hasGit } from './pointers.ts';
 import { gitLines } from './run.ts';
 
 /** The longest pause between two steps of a rebase that is waited out. */
@@ -28,7 +29,7 @@ export class Repository {
   readonly #texts = new Map<string, string>();
 
   constructor(share: string) {
-    const top = findTop(share);
+    const top = findWorkingTree(share);
     this.#top = top ?? share;
     if (top === null) return;
     const [gitDirectory, exclude] = gitLines(
@@ -74,7 +75,7 @@ export class Repository {
     if (known !== undefined) return known;
     const isTop = directory === this.#top || directory === dirname(directory);
     // The patterns of a superproject do not apply in a submodule.
-    const outer = isTop || existsSync(join(directory, '.git')) ? [] : this.#rulesIn(dirname(directory));
+    const outer = isTop || hasGit(directory) ? [] : this.#rulesIn(dirname(directory));
     const own = readGitignore(directory);
     if (own !== '') this.#texts.set(directory, own);
     const text = isTop ? `${this.#excludes}\n${own}` : own;
@@ -83,11 +84,6 @@ export class Repository {
     this.#rules.set(directory, rules);
     return rules;
   }
-}
-
-function findTop(directory: string): string | null {
-  if (existsSync(join(directory, '.git'))) return directory;
-  return directory === dirname(directory) ? null : findTop(dirname(directory));
 }
 
 function readGitignore(directory: string): string {

@@ -1,9 +1,9 @@
 // Asks Git for the tracked files that `guest_dirs` would hide.
 import { existsSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { isAtOrBelow } from '../../core/base/paths.ts';
-import { realPath } from '../files/fs.ts';
-import { readPointer, type Sourced } from './files.ts';
+import type { Sourced } from './files.ts';
+import { gitDirectoryOf } from './pointers.ts';
 import { runGit } from './run.ts';
 
 export interface TrackedFile {
@@ -35,7 +35,7 @@ export function listTrackedFiles(
   let hasFailed = false;
   for (const top of parents) {
     const gitFile = join(top, '.git');
-    const index = resolve(top, readPointer(realPath(gitFile), 'gitdir: ') ?? '.git', 'index');
+    const index = join(gitDirectoryOf(top, { followsLink: true }), 'index');
     // A Git directory changes with each lock file.
     sources.push(index, ...(existsSync(`${gitFile}/`) ? [] : [gitFile]));
     if (!existsSync(index)) continue;

@@ -1,10 +1,10 @@
 // Keeps the keys and disks of a lab directory out of the Git repository that contains it.
-import { existsSync } from 'node:fs';
 import { readdir, unlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { remoteRecordName } from '../../core/remote/record.ts';
 import { labDirectories } from '../../core/state/paths.ts';
-import { ancestorsOf, readPrivateFile, realPath } from '../files/fs.ts';
+import { readPrivateFile, realPath } from '../files/fs.ts';
+import { findWorkingTree } from '../git/pointers.ts';
 
 export const ignoreFileName = '.gitignore';
 
@@ -12,7 +12,7 @@ const heading = '# Written by Paddock: this lab directory holds private keys and
 
 /** Never replaces an existing file. Errors are ignored, because the lab works without the file. */
 export async function addIgnoreFile(home: string): Promise<void> {
-  if (!ancestorsOf(realPath(home)).some((directory) => existsSync(join(directory, '.git')))) return;
+  if (findWorkingTree(realPath(home)) === null) return;
   const own: readonly string[] = [...Object.values(labDirectories), remoteRecordName];
   const entries = await readdir(home).catch(() => []);
   // The user's files must stay visible if the lab shares their directory.

@@ -19,8 +19,9 @@ import {
   removeIfKind,
 } from '../files/fs.ts';
 import { findDefaultManifest } from '../files/inputs.ts';
-import { repositoryMarks } from '../git/repository.ts';
 import { readGitLink } from '../git/checkout.ts';
+import { findWorkingTree } from '../git/pointers.ts';
+import { repositoryMarks } from '../git/repository.ts';
 import { doubtRemoval, worktreeMarks } from '../git/worktree-removal.ts';
 import { readRemoteRecord, removeRemoteRecord, writeRemoteRecord } from '../remote/lab-files.ts';
 import { labDirectoryOf, type LayoutOptions, registryDirectory } from './layout.ts';
@@ -93,7 +94,7 @@ async function storeRecord(
   const created = await ensureDirectory(realPath(registryDirectory(env)));
   if (!created.ok) return created;
   const path = recordPath(env, name);
-  const isInRepository = ancestorsOf(project).some((directory) => existsSync(join(directory, '.git')));
+  const isInRepository = findWorkingTree(project) !== null;
   const isInPlace = identity === fileIdentity(project) && existsSync(project);
   const repository = isInRepository && isInPlace ? repositoryMarks(project) : known.repository;
   const worktree = isInPlace ? await worktreeMarks(project) : known.worktree;
