@@ -37,8 +37,9 @@ export const guestScripts = {
   'run-shell': ['run-shell'],
   'store-file': ['store-file'],
   'signal-command': ['signal-command'],
-  // Only functions, which core/shares/upkeep.ts calls.
+  // Only functions, which core/shares/upkeep.ts and the watcher call.
   'share-upkeep': ['write-file', 'share-upkeep', 'guest-dirs'],
+  'watcher-functions': ['write-file', 'clock', 'share-upkeep', 'guest-dirs', 'unwatched'],
   checkout: ['write-file', 'share-upkeep', 'guest-dirs', 'checkout-sync', 'checkout'],
   'checkout-serve': ['checkout-require', 'checkout-serve'],
   'checkout-serve-work': [...workScripts, 'checkout-require', 'checkout-serve-work'],

@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { sanitizeGuestMessage } from '../../../core/guest/results.ts';
-import { compactScript } from '../../../core/guest/scripts.ts';
+import { compactScript, guestScripts } from '../../../core/guest/scripts.ts';
 import { fastShell } from '../../../core/guest/shell.ts';
 import { type ControlRequest, sshArgv, sshControlArgv } from '../../../core/guest/ssh.ts';
 import { escapeBytes } from '../../../core/shares/upkeep.ts';
@@ -67,7 +67,7 @@ export interface GuestSession {
 /** Read these once, because an upgrade of Paddock may replace them while the watcher runs. */
 export function readGuestPrograms(scriptsDirectory: string): readonly string[] {
   const read = (name: string): string => readFileSync(join(scriptsDirectory, name), 'utf8');
-  const functions = ['clock.sh', 'share-upkeep.sh', 'guest-dirs.sh', 'unwatched.sh'].map(read).join('');
+  const functions = guestScripts['watcher-functions'].map((name) => read(`${name}.sh`)).join('');
   const scripts = [read('share-events.sh'), functions, read('report-changes.sh')];
   return [...scripts.map((script) => compactScript(script)), read('share-events.py')];
 }
