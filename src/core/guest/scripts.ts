@@ -18,6 +18,12 @@ const systemScripts = [
   'system-route',
 ] as const;
 
+/** guest-dirs.sh and the files whose functions it calls, apart from write-file.sh. */
+const guestDirsScripts = ['directories', 'share-binds', 'git-settings', 'guest-dirs'] as const;
+
+/** The tasks of core/shares/upkeep.ts. */
+const upkeepScripts = [...guestDirsScripts, 'share-placeholders', 'share-polling'] as const;
+
 /** checkout-work.sh and the files of its parts. */
 const workScripts = ['checkout-view', 'checkout-files', 'checkout-reflogs', 'checkout-work'] as const;
 
@@ -38,9 +44,9 @@ export const guestScripts = {
   'store-file': ['store-file'],
   'signal-command': ['signal-command'],
   // Only functions, which core/shares/upkeep.ts and the watcher call.
-  'share-upkeep': ['write-file', 'share-upkeep', 'guest-dirs'],
-  'watcher-functions': ['write-file', 'clock', 'share-upkeep', 'guest-dirs', 'unwatched'],
-  checkout: ['write-file', 'share-upkeep', 'guest-dirs', 'checkout-sync', 'checkout'],
+  'share-upkeep': ['write-file', ...upkeepScripts],
+  'watcher-functions': ['write-file', 'clock', ...upkeepScripts, 'unwatched'],
+  checkout: ['write-file', ...guestDirsScripts, 'checkout-sync', 'checkout'],
   'checkout-serve': ['checkout-require', 'checkout-serve'],
   'checkout-serve-work': [...workScripts, 'checkout-require', 'checkout-serve-work'],
   'checkout-last-survey': ['checkout-end-programs', ...workScripts, 'checkout-leftovers', 'checkout-survey'],
@@ -83,8 +89,7 @@ export const guestScripts = {
     'set-up-check',
     'set-up-disks',
     'share-guards',
-    'share-upkeep',
-    'guest-dirs',
+    ...upkeepScripts,
     'set-up-links',
     'set-up-binds',
     'set-up-shares',

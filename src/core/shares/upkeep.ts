@@ -1,4 +1,4 @@
-// Lists the work that keeps the shares of a guest usable while the host changes them. share-upkeep.sh and guest-dirs.sh do it.
+// Lists the work that keeps the shares of a guest usable while the host changes them. The guest script `share-upkeep` does it.
 import { posix } from 'node:path';
 import { isAtOrBelow, isBelow } from '../base/paths.ts';
 import { unreachable } from '../base/primitives.ts';

@@ -34,7 +34,7 @@ export interface KeptShare {
 /** A second, and a margin for a reply that is on its way. */
 export const cacheLifetimeMs = 1_100;
 
-/** share-upkeep.sh has the variables of the first group. */
+/** share-polling.sh has the variables of the first group. */
 const pollingAdvice =
   'Vite, nodemon, webpack, tsc, uvicorn and .NET poll instead. Others need a flag: guard --force-polling, air --build.poll=true or watchexec --poll 500ms. node --watch cannot poll';
 

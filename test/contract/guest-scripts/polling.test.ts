@@ -12,7 +12,7 @@ describe.each([['dash'], ['busybox', 'sh']])('the polling variables under %s', (
     mkdirSync(join(etc, 'security'));
     writeFileSync(file, environment);
     writeFileSync(join(etc, 'security/pam_env.conf'), pamEnvironment);
-    const functions = readScripts('write-file', 'share-upkeep').replaceAll('/etc/', `${etc}/`);
+    const functions = readScripts('write-file', 'share-polling').replaceAll('/etc/', `${etc}/`);
     const run = (call: string): string => {
       execFileSync(shell, [...args, '-uc', `${functions}\nsystemctl() { echo >>${etc}/reloads; }\n${call}`]);
       return readFileSync(file, 'utf8');
