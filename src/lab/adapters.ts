@@ -13,12 +13,12 @@ import { createShareWatchers } from '../backends/shares/watchers.ts';
 import { labDirectories } from '../core/state/paths.ts';
 import { createArchives } from '../host/archive/archives.ts';
 import { createCheckouts } from '../host/checkouts/checkouts.ts';
-import { createManifestFiles } from '../host/files/inputs.ts';
 import { createScriptFiles } from '../host/files/scripts.ts';
 import { createFrozenFiles } from '../host/images/frozen-files.ts';
 import { createImageStore } from '../host/images/store.ts';
 import { createTemplateStore } from '../host/images/templates.ts';
 import { createHostNetwork } from '../host/network/devices.ts';
+import { createManifestFiles } from '../host/project/manifest-files.ts';
 import { createStepHost } from '../host/provision/step-host.ts';
 import { createGuest } from '../host/ssh/guest.ts';
 import { createGuestRecords } from '../host/state/guest-records.ts';
@@ -39,13 +39,13 @@ export { readHostsFile, rewriteScript } from '../host/network/hosts-file.ts';
 export { dropPrivileges, type RootShell, rootShell } from '../host/system/privileges.ts';
 
 export { copyPasswords } from '../host/provision/passwords.ts';
-export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/files/ruby.ts';
+export { inspectPath, listNames, runRuby, withEmptyDirectory } from '../host/project/ruby.ts';
 export { hasRequestedLock } from '../host/state/wait-queue.ts';
 export { describeAnsible } from '../host/ansible/run.ts';
 export { isTrackedByGit } from '../host/git/repository.ts';
-export { listLinks } from '../host/files/links.ts';
+export { listLinks } from '../host/project/links.ts';
 export { openCaptureFile } from '../host/network/capture-file.ts';
-export { isLeftover, newScratchPath, type ScratchLocation } from '../host/files/scratch-directory.ts';
+export { isLeftover, newScratchPath, type ScratchLocation } from '../host/system/scratch-directory.ts';
 
 export interface HostInfo {
   readonly searchPath: string;

@@ -1,7 +1,7 @@
 // The part of the composition root that the selection of a lab needs. The other ports depend on that selection.
 import { addresses, routes } from '../backends/network/routing.ts';
 import { ok, type Result, usageError } from '../core/errors/result.ts';
-import { createManifestFiles } from '../host/files/inputs.ts';
+import { createManifestFiles } from '../host/project/manifest-files.ts';
 import { directories, labRegistry } from '../host/state/lab-registry.ts';
 import { createLayout, userHome } from '../host/state/layout.ts';
 import { createStateStore } from '../host/state/store.ts';

@@ -8,7 +8,8 @@ import type { ShareServer } from '../core/shares/model.ts';
 import type { SshConfigPorts } from '../engine/guests/guest-access.ts';
 import type { PlanCheckPorts } from '../engine/preflight/findings.ts';
 import { realPath } from '../host/files/fs.ts';
-import { createManifestFiles, createNewFiles } from '../host/files/inputs.ts';
+import { createNewFiles } from '../host/files/inputs.ts';
+import { createManifestFiles } from '../host/project/manifest-files.ts';
 import { createSshConfigFiles } from '../host/ssh/config.ts';
 import { directories, labRegistry } from '../host/state/lab-registry.ts';
 import { userHome } from '../host/state/layout.ts';
@@ -30,13 +31,13 @@ import {
 } from './environment.ts';
 import { version } from './version.ts';
 
-export { findDependencyDirectories, findProjectFiles, readProjectFiles } from '../host/files/project-files.ts';
+export { findDependencyDirectories, findProjectFiles, readProjectFiles } from '../host/project/project-files.ts';
 export { listDirectory } from '../host/git/directories.ts';
 export { findTrackedFiles } from '../host/git/tracked-files.ts';
 export { addJobListener, handleSignals, signalJobs } from '../host/system/signals.ts';
 export { readGitIdentity } from '../host/git/repository.ts';
 export { readPipedInput } from '../host/files/piped-input.ts';
-export { inspectShare } from '../host/files/shared-directory.ts';
+export { inspectShare } from '../host/project/shared-directory.ts';
 export { type AccessRecord, accessRecords } from '../host/state/access-records.ts';
 export { acceptedAccess, rehearsalMarker } from '../host/state/lab-file.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
 import { loadManifest } from '../../src/lab/manifest.ts';
-import { createManifestFiles } from '../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../src/host/project/manifest-files.ts';
 import { requireAcceptedOnClient, withAcceptedAccess } from '../../src/operations/apply/host-access.ts';
 import { releaseTest } from '../setup/tiers.ts';
 import { manifest, openProjects, workdirShare } from './projects.ts';

@@ -16,8 +16,8 @@ import { fail, type Failed, failure, ok, type Result } from '../../core/errors/r
 import type { Archives, ArchiveTransfer } from '../../ports/archives.ts';
 import { ensureDirectory } from '../files/atomic-write.ts';
 import { fileFailure } from '../files/fs.ts';
+import { createMeter, type Meter } from '../files/progress.ts';
 import { limitHeapGrowth } from '../system/resources.ts';
-import { createMeter, type Meter } from './progress.ts';
 import { chunkBytes, mayBeGzip, type TarEvent, unpackTar } from './tar-stream.ts';
 
 type Accept = Parameters<Archives['read']>[1];

@@ -15,9 +15,9 @@ import type { ArchiveTransfer } from '../../ports/archives.ts';
 import type { Processes } from '../../ports/host.ts';
 import { renameWithoutReplacing } from '../files/atomic-write.ts';
 import { catchFileErrors, errorCode, fileKind, syncPath } from '../files/fs.ts';
-import { removeLeftovers, withScratchDirectory } from '../files/scratch-directory.ts';
+import { createMeter, type Meter } from '../files/progress.ts';
 import { checkFreeSpace } from '../images/download.ts';
-import { createMeter, type Meter } from './progress.ts';
+import { removeLeftovers, withScratchDirectory } from '../system/scratch-directory.ts';
 import { chunkBytes, packTar, type TarEntry } from './tar-stream.ts';
 
 const partialPrefix = '.paddock-export-';

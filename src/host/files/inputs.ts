@@ -9,11 +9,9 @@ import type { Readable } from 'node:stream';
 import { all, fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
 import { checkUserData, type UserData, userDataKind, withCloudConfigHeader } from '../../core/guest/cloud-init.ts';
 import { gitCryptHeader, type VarsFile, type VarsOwners } from '../../core/manifest/vars-files.ts';
-import type { ManifestFiles, ManifestText, NewFiles, UserDataFile } from '../../ports/host.ts';
-import type { DigestCache } from '../provision/digest-cache.ts';
+import type { ManifestText, NewFiles, UserDataFile } from '../../ports/host.ts';
 import { replacePrivateFile } from './atomic-write.ts';
 import { type BoundedRead, collectBounded, errorCode, fileFailure, readBounded, tryFileOperation } from './fs.ts';
-import { inspectShare } from './shared-directory.ts';
 
 /** Default manifest file names, in search order. */
 export const manifestNames = [
@@ -35,24 +33,11 @@ const varsExtensions = ['', '.yml', '.yaml', '.json'];
 
 type FailedRead = Exclude<BoundedRead, { readonly kind: 'read' }>;
 
-/** Implements the ManifestFiles port. The file name `-` reads from `stdin`. */
-export function createManifestFiles(stdin: Readable, digests?: DigestCache): ManifestFiles {
-  return {
-    read: ({ file, cwd }) => readManifest(file, cwd, stdin),
-    readVarsFiles,
-    expandPath,
-    readUserData,
-    inspectShare,
-    inspectStepFile: async (file) => (await import('../provision/files.ts')).inspectStepFile(file),
-    inspectTree: async (tree) => (await import('../provision/files.ts')).inspectTree(tree, digests),
-    checkOverrides: async (directory) => (await import('../provision/files.ts')).checkOverrides(directory),
-    listShare: async (directory, filter) =>
-      (await import('../provision/share-listing.ts')).listShare(directory, filter),
-    readCertificates: async (file) => (await import('../provision/files.ts')).readCertificates(file),
-  };
-}
-
-async function readManifest(file: string | null, cwd: string | null, stdin: Readable): Promise<Result<ManifestText>> {
+export async function readManifest(
+  file: string | null,
+  cwd: string | null,
+  stdin: Readable,
+): Promise<Result<ManifestText>> {
   if (file === '-') {
     const source = { file: '<stdin>', path: null, folder: cwd };
     return toManifestText(await collectBounded(stdin, maxManifestBytes), source);
@@ -106,7 +91,7 @@ function toManifestFailure(read: FailedRead, path: string): Failure {
 }
 
 /** Reads `group_vars/` and `host_vars/` beside the manifest, in the order in which Ansible applies them. */
-async function readVarsFiles(manifest: ManifestText, owners: VarsOwners): Promise<Result<readonly VarsFile[]>> {
+export async function readVarsFiles(manifest: ManifestText, owners: VarsOwners): Promise<Result<readonly VarsFile[]>> {
   if (manifest.path === null) return ok([]);
   const base = dirname(manifest.path);
   const displayPath = (path: string): string => join(dirname(manifest.file), relative(base, path));
@@ -204,7 +189,7 @@ export async function expandPath(path: string, baseDirectory: string | null): Pr
 }
 
 /** Reads and validates user data files. The result is keyed by each path as written in the manifest. */
-async function readUserData(
+export async function readUserData(
   files: readonly UserDataFile[],
   baseDirectory: string | null,
 ): Promise<Result<ReadonlyMap<string, UserData>>> {

@@ -6,10 +6,10 @@ import { fail, failure, ok, type Result, usageError } from '../../core/errors/re
 import { type CacheCleanup, type CacheFile, cachePaths, type KeptFile } from '../../core/image/records.ts';
 import type { PruneRequest, RemoveRequest } from '../../ports/images.ts';
 import { catchFileErrors, type FileOperation } from '../files/fs.ts';
-import { checkoutScratch, isLeftover, listTree, type ScratchLocation } from '../files/scratch-directory.ts';
+import { checkoutScratch, isLeftover, listTree, type ScratchLocation } from '../system/scratch-directory.ts';
 import { type ImageCache, readImageRecords } from './cache.ts';
-import { aliasOf, resolveImage } from './lookup.ts';
 import { listPartialFiles } from './download.ts';
+import { aliasOf, resolveImage } from './lookup.ts';
 import { pruneTemplates } from './templates.ts';
 
 interface ImageFile extends CacheFile {

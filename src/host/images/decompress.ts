@@ -9,8 +9,8 @@ import { checkDiskStart, type Compression } from '../../core/image/compression.t
 import { partitionTableBytes } from '../../core/image/partitions.ts';
 import { detectPackageManager, packageAdvice } from '../../core/spec/host-tools.ts';
 import type { FetchRequest } from '../../ports/images.ts';
-import { createMeter } from '../archive/progress.ts';
 import { errorCode, fileFailure } from '../files/fs.ts';
+import { createMeter } from '../files/progress.ts';
 import { isInstalled } from '../system/exec.ts';
 import type { ImageCache } from './cache.ts';
 import { checkFreeSpace } from './download.ts';

@@ -11,7 +11,7 @@ import type { Processes } from '../../ports/host.ts';
 import type { Layout } from '../../ports/state.ts';
 import { ensureDirectory, writeFileAtomic } from '../files/atomic-write.ts';
 import { listDirectory, readBounded, refuseSymlinks, tryFileOperation } from '../files/fs.ts';
-import { removeLeftovers, withScratchDirectory } from '../files/scratch-directory.ts';
+import { removeLeftovers, withScratchDirectory } from '../system/scratch-directory.ts';
 import { linkImmutable, isBaseImageName, unlinkImmutable } from './lab-copies.ts';
 
 type LabLayout = Pick<Layout, 'absolute' | 'cache'>;

@@ -15,7 +15,7 @@ import { migrate } from '../../core/migrations/migrate.ts';
 import type { TemplateStore } from '../../ports/templates.ts';
 import { createPrivateFile, ensureDirectory } from '../files/atomic-write.ts';
 import { catchFileErrors, errorCode, readPrivateFile, syncPath, tryFileOperation } from '../files/fs.ts';
-import { isLeftover, newScratchPath, type ScratchLocation } from '../files/scratch-directory.ts';
+import { isLeftover, newScratchPath, type ScratchLocation } from '../system/scratch-directory.ts';
 import type { ImageCache } from './cache.ts';
 import { isBaseImageName, unlinkImmutable } from './lab-copies.ts';
 

@@ -11,7 +11,7 @@ import type { NamedFile, OverridesDirectory } from '../../ports/host.ts';
 import { errorCode, readBounded } from '../files/fs.ts';
 import { maxScriptBytes, normalizeScript } from '../files/scripts.ts';
 import { type DigestCache, loadDigests, storeDigests } from './digest-cache.ts';
-import { requireOverrides } from '../ansible/overrides.ts';
+import { requireOverrides } from './overrides.ts';
 import { packTree } from './tree-archive.ts';
 import { digestTree, isLarge, isSmallCopy } from './tree-digest.ts';
 import { type Listing, listTree, maxSmallTreeBytes, UnusableFile } from './tree.ts';

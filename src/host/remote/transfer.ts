@@ -7,9 +7,9 @@ import type { DownloadProgress } from '../../core/image/records.ts';
 import { type Payload, payloadChunkBytes } from '../../core/provision/launch.ts';
 import { describePathError } from '../../core/spec/host-tools.ts';
 import type { Processes } from '../../ports/host.ts';
-import { createMeter } from '../archive/progress.ts';
 import { prepareDestination, withPartialFile } from '../archive/write.ts';
 import { catchFileErrors, errorCode, fileFailure } from '../files/fs.ts';
+import { createMeter } from '../files/progress.ts';
 import { checkFreeSpace } from '../images/download.ts';
 
 export interface ChunkSource {

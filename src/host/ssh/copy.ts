@@ -21,7 +21,6 @@ import { absoluteGuestPath, classifySshFailure, scpArgv, type ScpCopy, sshArgv }
 import { stageName } from '../../core/guest/staged-archive.ts';
 import type { CopyOptions, GuestTarget } from '../../ports/guest.ts';
 import type { ProgramOutput, ProgramRequest } from '../../ports/host.ts';
-import { type IsComplete, stageDownload } from '../files/staged-download.ts';
 import { anyExitStatus } from '../system/exec.ts';
 import { type ConnectionDependencies, queryPooled, runPooled } from './connections.ts';
 import { checkCopyPaths } from './copy-paths.ts';
@@ -35,6 +34,7 @@ import {
   sshFiles,
   sshRequest,
 } from './exec.ts';
+import { type IsComplete, stageDownload } from './staged-download.ts';
 import { listUpload } from './upload-list.ts';
 
 const listTimeoutMs = 300_000;

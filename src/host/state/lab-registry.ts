@@ -23,8 +23,8 @@ import { readGitLink } from '../git/checkout.ts';
 import { findWorkingTree } from '../git/pointers.ts';
 import { repositoryMarks } from '../git/repository.ts';
 import { doubtRemoval, worktreeMarks } from '../git/worktree-removal.ts';
-import { readRemoteRecord, removeRemoteRecord, writeRemoteRecord } from '../remote/lab-files.ts';
 import { labDirectoryOf, type LayoutOptions, registryDirectory } from './layout.ts';
+import { readRemoteRecord, removeRemoteRecord, writeRemoteRecord } from './remote-lab.ts';
 
 type Env = LayoutOptions['env'];
 

@@ -8,7 +8,6 @@ import type { GuestAccess } from '../../engine/guests/guest-access.ts';
 import { createCheckouts } from '../../host/checkouts/checkouts.ts';
 import { ensureDirectory } from '../../host/files/atomic-write.ts';
 import { readPrivateFile } from '../../host/files/fs.ts';
-import { withScratchDirectory } from '../../host/files/scratch-directory.ts';
 import { createScriptFiles } from '../../host/files/scripts.ts';
 import { createStepHost } from '../../host/provision/step-host.ts';
 import type { ServerAccess } from '../../host/remote/ssh.ts';
@@ -20,15 +19,16 @@ import { createPrograms } from '../../host/system/exec.ts';
 import { system } from '../../host/system/platform.ts';
 import { createTerminalApprover } from '../../host/system/prompt.ts';
 import { createHostResources } from '../../host/system/resources.ts';
+import { withScratchDirectory } from '../../host/system/scratch-directory.ts';
 import type { Layout } from '../../ports/state.ts';
 import { type Environment, type LabPorts, packageRoot } from '../environment.ts';
 import type { LabKeys } from './protocol.ts';
 
-export { createManifestFiles } from '../../host/files/inputs.ts';
+export { createManifestFiles } from '../../host/project/manifest-files.ts';
 export { copyPasswords, reclaimPasswords, setAsidePasswords } from '../../host/provision/passwords.ts';
 export { readBuild } from '../../host/remote/build.ts';
 export { type Channel, openChannel } from '../../host/remote/channel.ts';
-export { inheritedKeyPrefix, removeKeys, writeKeys } from '../../host/remote/lab-files.ts';
+export { inheritedKeyPrefix, removeKeys, writeKeys } from '../../host/state/remote-lab.ts';
 export { retireConnection, type ServerAccess, startWorker } from '../../host/remote/ssh.ts';
 export {
   type ChunkSource,

@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, test } from 'vitest';
-import { newScratchPath } from '../../../src/host/files/scratch-directory.ts';
+import { newScratchPath } from '../../../src/host/system/scratch-directory.ts';
 import { createProcesses } from '../../../src/host/system/linux.ts';
 import { createTestDirectory, runInProcess } from '../../unit/cli/run-in-process.ts';
 

@@ -7,7 +7,7 @@ import { loadManifest } from '../../../src/lab/manifest.ts';
 import { readSteps } from '../../../src/lab/provisioning.ts';
 import { failure, ok } from '../../../src/core/errors/result.ts';
 import { renderSavedManifest } from '../../../src/core/manifest/render.ts';
-import { createManifestFiles } from '../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../src/host/project/manifest-files.ts';
 import { listShare } from '../../../src/host/provision/share-listing.ts';
 import { createIdentifiers } from '../../../src/host/system/clock-ids.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';

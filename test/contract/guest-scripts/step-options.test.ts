@@ -11,7 +11,7 @@ import { executeCommand, shellStep } from '../../../src/core/provision/shell-com
 import { planNodeSteps } from '../../../src/core/provision/status.ts';
 import { sentTree } from '../../../src/core/provision/trees.ts';
 import { checkSteps } from '../../../src/engine/provision/preflight.ts';
-import { createManifestFiles } from '../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../src/host/project/manifest-files.ts';
 import { createIdentifiers } from '../../../src/host/system/clock-ids.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { reasonsOf, valueOf } from '../../unit/engine/lab.ts';

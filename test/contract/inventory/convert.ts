@@ -3,7 +3,7 @@ import { parse } from 'yaml';
 import { translateInventory } from '../../../src/convert/inventory/translate.ts';
 import { parseManifest } from '../../../src/core/manifest/inventory.ts';
 import { resolveManifest } from '../../../src/core/manifest/resolve.ts';
-import { inspectPath, listNames } from '../../../src/host/files/ruby.ts';
+import { inspectPath, listNames } from '../../../src/host/project/ruby.ts';
 import { valueOf } from '../../unit/engine/lab.ts';
 import { writeProject } from '../vagrant/convert.ts';
 

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { readInventories } from '../../../src/convert/inventory/sources.ts';
-import { inspectPath, listNames } from '../../../src/host/files/ruby.ts';
+import { inspectPath, listNames } from '../../../src/host/project/ruby.ts';
 import { seededRandom } from '../../crash/random.ts';
 import { isRelease, seed } from '../../setup/sampling.ts';
 import { translate } from './convert.ts';

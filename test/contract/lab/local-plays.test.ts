@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { loadManifest } from '../../../src/lab/manifest.ts';
-import { createManifestFiles } from '../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../src/host/project/manifest-files.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { writeProject } from '../../lab/provision/ansible-project.ts';
 import { valueOf } from '../../unit/engine/lab.ts';

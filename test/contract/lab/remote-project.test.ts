@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
 import { serveProject } from '../../../src/operations/remote/project.ts';
-import { createManifestFiles } from '../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../src/host/project/manifest-files.ts';
 import { createScriptFiles } from '../../../src/host/files/scripts.ts';
 import { createStepHost } from '../../../src/host/provision/step-host.ts';
 import { createIdentifiers } from '../../../src/host/system/clock-ids.ts';

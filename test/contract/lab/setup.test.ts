@@ -4,7 +4,7 @@ import { work } from '../../../src/operations/host/work.ts';
 import { describeFailure } from '../../../src/core/errors/catalog.ts';
 import { failure, ok } from '../../../src/core/errors/result.ts';
 import { loadManifest } from '../../../src/lab/manifest.ts';
-import { createManifestFiles } from '../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../src/host/project/manifest-files.ts';
 import { fileTree } from '../../fakes/file-tree.ts';
 import { modelPackages } from '../../fakes/model-packages.ts';
 import { lab, valueOf } from '../../unit/engine/lab.ts';

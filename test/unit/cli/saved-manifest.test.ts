@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { loadManifest } from '../../../src/lab/manifest.ts';
 import { renderSavedManifest } from '../../../src/core/manifest/render.ts';
 import { parseSavedManifest } from '../../../src/core/recovery/rebuild.ts';
-import { createManifestFiles } from '../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../src/host/project/manifest-files.ts';
 import { reasonsOf, valueOf } from '../engine/lab.ts';
 import { createTestDirectory } from './run-in-process.ts';
 

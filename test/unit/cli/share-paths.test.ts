@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { loadManifest } from '../../../src/lab/manifest.ts';
-import { createManifestFiles } from '../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../src/host/project/manifest-files.ts';
 import { oneHost } from '../core/manifest/resolve-text.ts';
 import { createTestDirectory } from './run-in-process.ts';
 

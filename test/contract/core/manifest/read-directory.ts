@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { loadManifest } from '../../../../src/lab/manifest.ts';
-import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../../src/host/project/manifest-files.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { messages } from '../../../unit/core/manifest/resolve-text.ts';
 

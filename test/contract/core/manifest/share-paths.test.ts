@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest';
 import { loadManifest } from '../../../../src/lab/manifest.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { shareOverlaps } from '../../../../src/core/shares/model.ts';
-import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../../src/host/project/manifest-files.ts';
 import { firstRows, sampleRows } from '../../../setup/tiers.ts';
 import { checkoutWithWorktree, createRepository, git, writeFiles } from './checkouts.ts';
 import { deploymentIn, directoryWith } from './read-directory.ts';

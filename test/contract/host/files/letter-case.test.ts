@@ -3,7 +3,7 @@ import fs, { writeFileSync } from 'node:fs';
 import promises from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { inspectShare } from '../../../../src/host/files/shared-directory.ts';
+import { inspectShare } from '../../../../src/host/project/shared-directory.ts';
 import { replaceBuiltin } from '../../../fakes/replace-builtin.ts';
 import { checkoutWithWorktree } from '../../core/manifest/checkouts.ts';
 

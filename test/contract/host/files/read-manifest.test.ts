@@ -4,7 +4,8 @@ import { mkdirSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { maxManifestBytes, createManifestFiles, manifestNames } from '../../../../src/host/files/inputs.ts';
+import { maxManifestBytes, manifestNames } from '../../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../../src/host/project/manifest-files.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 
 let cwd = '';

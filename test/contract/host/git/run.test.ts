@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findProjectFiles } from '../../../../src/host/files/project-files.ts';
+import { findProjectFiles } from '../../../../src/host/project/project-files.ts';
 import { Repository } from '../../../../src/host/git/ignore-rules.ts';
 import { isTrackedByGit, readGitIdentity, repositoryMarks } from '../../../../src/host/git/repository.ts';
 import { findTrackedFiles } from '../../../../src/host/git/tracked-files.ts';

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
 import { loadManifest } from '../../../../src/lab/manifest.ts';
 import { readSteps } from '../../../../src/lab/provisioning.ts';
-import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../../src/host/project/manifest-files.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { reasonsOf, valueOf } from '../../../unit/engine/lab.ts';

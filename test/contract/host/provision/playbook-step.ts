@@ -9,7 +9,7 @@ import { loadManifest } from '../../../../src/lab/manifest.ts';
 import { readProvisioning } from '../../../../src/lab/provisioning.ts';
 import { buildLaunch, runPlaybookOnHost } from '../../../../src/engine/provision/launch.ts';
 import { RoundPayloads } from '../../../../src/engine/provision/payloads.ts';
-import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../../src/host/project/manifest-files.ts';
 import { createStepHost } from '../../../../src/host/provision/step-host.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';
 import { createPrograms } from '../../../../src/host/system/exec.ts';

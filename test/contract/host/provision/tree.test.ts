@@ -5,7 +5,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { loadManifest } from '../../../../src/lab/manifest.ts';
 import { readProvisioning } from '../../../../src/lab/provisioning.ts';
 import { sentTree } from '../../../../src/core/provision/trees.ts';
-import { createManifestFiles } from '../../../../src/host/files/inputs.ts';
+import { createManifestFiles } from '../../../../src/host/project/manifest-files.ts';
 import { checkSize } from '../../../../src/host/provision/files.ts';
 import { readBuild } from '../../../../src/host/remote/build.ts';
 import { createIdentifiers } from '../../../../src/host/system/clock-ids.ts';

@@ -1,8 +1,8 @@
 // Lists the symbolic links of a directory that a converted lab copies.
 import { readlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { listDirectory } from '../git/directories.ts';
 import { attempt } from '../../core/base/primitives.ts';
+import { listDirectory } from '../git/directories.ts';
 
 /** A copy step sends fewer entries than this. */
 const maxEntries = 2 ** 19;

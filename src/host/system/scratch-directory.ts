@@ -5,8 +5,8 @@ import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fail, type Result } from '../../core/errors/result.ts';
 import type { Processes } from '../../ports/host.ts';
-import { decodeProcessIdentity, encodeProcessIdentity, processIdentityPattern } from '../system/process-identity.ts';
-import { fileFailure } from './fs.ts';
+import { fileFailure } from '../files/fs.ts';
+import { decodeProcessIdentity, encodeProcessIdentity, processIdentityPattern } from './process-identity.ts';
 
 const ownerPattern = new RegExp(`^${processIdentityPattern}-[0-9a-f]+$`, 'u');
 

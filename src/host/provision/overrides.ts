@@ -4,7 +4,7 @@ import { isAbsolute, join, relative } from 'node:path';
 import { isAtOrBelow } from '../../core/base/paths.ts';
 import type { OverridesDirectory } from '../../ports/host.ts';
 import { realPath } from '../files/fs.ts';
-import { listTree, projectExclusions, UnusableFile } from '../provision/tree.ts';
+import { listTree, projectExclusions, UnusableFile } from './tree.ts';
 
 /** Throws UnusableFile and file system errors. */
 export async function requireOverrides({ subject, path, project, sent }: OverridesDirectory): Promise<void> {

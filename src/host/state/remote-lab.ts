@@ -16,7 +16,7 @@ import {
   removeTree,
   tryFileOperation,
 } from '../files/fs.ts';
-import { addIgnoreFile, removeIgnoreFile } from '../state/git-ignore.ts';
+import { addIgnoreFile, removeIgnoreFile } from './git-ignore.ts';
 
 const maxFileBytes = 1024 * 1024;
 

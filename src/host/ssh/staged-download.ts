@@ -4,8 +4,8 @@ import * as fs from 'node:fs/promises';
 import { basename, dirname, isAbsolute } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { Programs } from '../../ports/host.ts';
-import { errorCode } from './fs.ts';
-import { newScratchPath, removeLeftovers, type ScratchLocation } from './scratch-directory.ts';
+import { errorCode } from '../files/fs.ts';
+import { newScratchPath, removeLeftovers, type ScratchLocation } from '../system/scratch-directory.ts';
 
 interface Download {
   readonly programs: Programs;
