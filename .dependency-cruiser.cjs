@@ -33,6 +33,30 @@ const directions = Object.entries(allowedImports).map(([layer, targets]) => ({
   to: { path: '^src/', pathNot: `^src/(${[layer, ...targets].join('|')})/` },
 }));
 
+/** A directory of host imports only those before it. */
+const hostOrder = [
+  'files',
+  'system',
+  'git',
+  'ssh',
+  'network',
+  'images',
+  'state',
+  'archive',
+  'ansible',
+  'provision',
+  'checkouts',
+  'project',
+  'remote',
+];
+
+const hostDirections = hostOrder.map((directory, index) => ({
+  name: 'host-has-an-order',
+  severity: 'error',
+  from: { path: `^src/host/${directory}/` },
+  to: { path: '^src/host/', pathNot: `^src/host/(${hostOrder.slice(0, index + 1).join('|')})/` },
+}));
+
 /** Packages that are slow to load or easy to misuse, each with the only module that may import it. */
 const wrappedPackages = Object.entries({
   execa: '^src/host/system/exec\\.ts$',
@@ -56,6 +80,7 @@ module.exports = {
       to: { circular: true },
     },
     ...directions,
+    ...hostDirections,
     ...wrappedPackages,
     {
       name: 'specs-stand-alone',

@@ -50,6 +50,7 @@ const planted = [
   ['engine-imports', 'src/engine/a.ts', 'src/lab/z.ts'],
   ['engine-imports', 'src/engine/b.ts', 'src/operations/specs.ts', asType],
   ['host-imports', 'src/host/a.ts', 'src/backends/z.ts'],
+  ['host-has-an-order', 'src/host/files/a.ts', 'src/host/git/z.ts'],
   ['backends-imports', 'src/backends/a.ts', 'src/host/ssh/z.ts'],
   ['convert-imports', 'src/convert/a.ts', 'src/ports/z.ts'],
   ['lab-imports', 'src/lab/a.ts', 'src/operations/specs.ts'],
@@ -89,7 +90,7 @@ test('a planted import breaks each rule', () => {
 
 test('of two directories, at most one may import the other, and a family imports no other', () => {
   const edge = (parent, [from, to]) => [`${parent}/${from}/from.ts`, `${parent}/${to}/to.ts`, asType];
-  const ordered = ['src'].flatMap((parent) => pairsOf(directoriesIn(parent)).map((pair) => [parent, pair]));
+  const ordered = ['src', 'src/host'].flatMap((parent) => pairsOf(directoriesIn(parent)).map((pair) => [parent, pair]));
   const families = pairsOf(directoriesIn('src/operations').filter((name) => name !== 'remote'));
   const { broken } = check([
     ...ordered.map(([parent, pair]) => edge(parent, pair)),
