@@ -1,7 +1,6 @@
 // The types of a CLI command, its invocation and its outcome.
 import type { NextCommand } from '../core/errors/classes.ts';
 import type { Failed, Result } from '../core/errors/result.ts';
-import type { Environment } from '../lab/environment.ts';
 import type { Caller } from '../operations/render.ts';
 import type { CallName, ListedSpec, OptionName, OptionsOf } from '../operations/specs.ts';
 import type { NewFiles } from '../ports/host.ts';
@@ -51,8 +50,6 @@ export interface Invocation extends Caller {
   /** The line with `--` before the first argument, in case that argument is a program and not a node. */
   readonly asGuestCommand?: NextCommand;
   readonly global: GlobalOptions;
-  /** For commands that open several labs. */
-  readonly environment: Environment;
   readonly newFiles: () => NewFiles;
 }
 

@@ -15,7 +15,6 @@ const handWritten: Partial<Record<Family, () => Promise<{ readonly commands: Han
   host: () => import('./commands/host.ts'),
   image: () => import('./commands/image.ts'),
   inspect: () => import('./commands/inspect.ts'),
-  labs: () => import('./commands/labs.ts'),
   network: () => import('./commands/network.ts'),
   snapshot: () => import('./commands/snapshot.ts'),
 };

@@ -361,7 +361,7 @@ function createInvocation(
     commandOptions,
     color,
     verbose: global.verbose,
-    environment,
+    labOptions: { lab: global.lab ?? null, remote: global.remote ?? null },
     newFiles: createNewFiles,
     ...(attempt.isRemedy && { isRemedy: true }),
   };

@@ -8,6 +8,10 @@ import type { Environment, LabPorts, ReadOnlyPorts, SelectedLab } from './enviro
 
 /** Ports are built on demand. They carry the caller's event sink, approver and streams. */
 export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'signal'> {
+  /** For an operation that opens labs or servers by itself, such as `list`. */
+  readonly environment: Environment;
+  /** The values of `--lab` and `--remote`, for an operation that makes its own selection. Only a command line has them. */
+  readonly labOptions?: { readonly lab: string | null; readonly remote: string | null };
   readonly readOnlyPorts: () => Result<ReadOnlyPorts>;
   readonly sshConfigPorts: () => Result<SshConfigPorts>;
   readonly ports: () => Promise<Result<LabPorts>>;

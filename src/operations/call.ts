@@ -38,7 +38,9 @@ export const localOperations = callingThrough(runLocally);
 
 /** Runs each operation where the lab is. */
 export const operations = callingThrough((name, request, context) =>
-  context.remote === undefined ? runLocally(name, request, context) : context.remote.run(name, request, context),
+  context.remote === undefined || specs[name].runsOn === 'client'
+    ? runLocally(name, request, context)
+    : context.remote.run(name, request, context),
 );
 
 async function runLocally(name: OperationName, request: never, context: OperationContext): Promise<Result<unknown>> {

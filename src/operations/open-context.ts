@@ -11,6 +11,7 @@ export function openContext(choice: Result<unknown>, environment: Environment): 
     env,
     cwd,
     signal,
+    environment,
     readOnlyPorts: () => (choice.ok ? composeReadOnly(environment) : choice),
     sshConfigPorts: () => (choice.ok ? composeSshConfig(environment) : choice),
     ports: () => (choice.ok ? compose(environment) : Promise.resolve(choice)),

@@ -26,6 +26,7 @@ import {
 } from '../lab/remote/protocol.ts';
 import { localOperations, type OperationName } from '../operations/call.ts';
 import { describeException } from '../operations/open-context.ts';
+import { specs } from '../operations/specs.ts';
 import { abandonCall, abandoned } from './abandon.ts';
 import { CallerLink } from './caller-link.ts';
 import { ask, type ClientSession, openClientContext } from './client-context.ts';
@@ -97,6 +98,7 @@ export async function serveClient(input: Socket, output: Writable, stop: AbortCo
 }
 
 async function run(call: ServerCall<OperationName>, session: Session): Promise<Result<unknown>> {
+  if (specs[call.operation].runsOn === 'client') throw new Error(`${call.operation} runs only on the client`);
   const home = serverLabDirectory(process.env, call.lab);
   const { transfer } = call;
   if (transfer === null)

@@ -1,13 +1,14 @@
 // The commands `attach` and `forget`, which edit the record of a lab's project.
 import { existsSync, statSync } from 'node:fs';
+import type { NextCommand } from '../../core/errors/classes.ts';
 import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
-import type { RemoteRecord } from '../../core/remote/record.ts';
 import { directories, labRegistry } from '../../lab/compose.ts';
-import type { Environment } from '../../lab/environment.ts';
-import { forgetServer } from '../../lab/remote/registry.ts';
-import { readLabs, releaseLab } from '../../lab/selection/selection.ts';
-
-type Location = Pick<Environment, 'env' | 'cwd'>;
+import type { OperationContext } from '../../lab/context.ts';
+import type { Env } from '../../lab/environment.ts';
+import { attachServer, forgetServer } from '../../lab/remote/registry.ts';
+import { attachCommandFor, readLabs, releaseLab } from '../../lab/selection/selection.ts';
+import { resolvePath } from '../../lab/working-directory.ts';
+import type { OptionsOf } from '../specs.ts';
 
 /** Field names are public JSON keys. */
 interface Attachment {
@@ -21,12 +22,29 @@ interface Attachment {
   readonly switchedFrom: string | null;
 }
 
+interface Forgotten {
+  /** False if no lab had the name. */
+  readonly isKnown: boolean;
+  /** The command that attaches the lab again, if the lab stays on its server. */
+  readonly attach: NextCommand | null;
+}
+
+/** With a server, first records that the lab is there. */
+export async function attach(request: OptionsOf<'attach'>, context: OperationContext): Promise<Result<Attachment>> {
+  const name = request.as ?? request.lab;
+  const directory = resolvePath(context, request.directory ?? '.');
+  if (!directory.ok) return directory;
+  const names = { name, nameOnServer: request.as === null ? null : request.lab };
+  const recorded = await attachServer(context.environment, names, context.labOptions?.remote ?? null);
+  return recorded.ok ? attachProject(context.env, name, directory.value) : recorded;
+}
+
 /**
  * Makes `directory` the project of an existing lab, and that lab the one that the directory selects. The other labs of a
  * moved project follow.
  */
-export async function attachLab(location: Location, name: string, directory: string): Promise<Result<Attachment>> {
-  const labs = await readLabs(location.env, [directory]);
+async function attachProject(env: Env, name: string, directory: string): Promise<Result<Attachment>> {
+  const labs = await readLabs(env, [directory]);
   if (!labs.ok) return labs;
   const lab = labs.value.select(name);
   if (!lab.ok) return lab;
@@ -51,18 +69,18 @@ export async function attachLab(location: Location, name: string, directory: str
 }
 
 /** Releases the name and the project directory of an empty lab. A name that no lab has is free already. */
-export async function forgetLab(
-  location: Environment,
-  name: string,
-  { detach = false } = {},
-): Promise<Result<{ readonly isKnown: boolean; readonly remote: RemoteRecord | null }>> {
-  const labs = await readLabs(location.env);
+export async function forget(
+  { lab: name, detach }: OptionsOf<'forget'>,
+  { env, environment }: OperationContext,
+): Promise<Result<Forgotten>> {
+  const labs = await readLabs(env);
   const lab = labs.ok ? labs.value.select(name, { allowNew: true }) : labs;
   if (!lab.ok) return lab;
-  const released = await forgetServer(location, { ...lab.value, detach });
+  const released = await forgetServer(environment, { ...lab.value, detach });
   if (!released.ok) return released;
   if ((await labRegistry.contents(lab.value.home)) !== 'nothing') return fail(failure('lab_not_empty', { name }));
-  const removed = await releaseLab(location.env, name);
+  const removed = await releaseLab(env, name);
+  if (!removed.ok) return removed;
   const isKnown = labs.ok && labs.value.all.includes(lab.value);
-  return removed.ok ? ok({ isKnown, remote: released.value }) : removed;
+  return ok({ isKnown, attach: released.value && (await attachCommandFor(env, released.value, name)) });
 }

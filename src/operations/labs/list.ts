@@ -5,10 +5,9 @@ import { fail, type Failed, failure, ok, type Result } from '../../core/errors/r
 import type { Summary } from '../../core/report/reports.ts';
 import { labRegistry } from '../../lab/compose.ts';
 import type { OperationContext } from '../../lab/context.ts';
-import type { Environment, SelectedLab } from '../../lab/environment.ts';
-import { isInPlace, locateLab, readLabs } from '../../lab/selection/selection.ts';
-import { operations } from '../call.ts';
-import { openContext } from '../open-context.ts';
+import type { SelectedLab } from '../../lab/environment.ts';
+import { isInPlace, locateLab, noServer, readLabs } from '../../lab/selection/selection.ts';
+import type { CallContext } from '../other-operations.ts';
 
 type Lab = Pick<SelectedLab, 'name' | 'home' | 'project'>;
 type ListedLab = Lab & Pick<SelectedLab, 'identity'>;
@@ -23,23 +22,29 @@ export interface LabSummary extends Lab, Summary {
   readonly server?: string;
 }
 
+interface LabList {
+  readonly labs: readonly LabSummary[];
+  /** The server in `--remote`, whose labs the user may have expected. */
+  readonly server: string | null;
+}
+
 interface Shared extends Required<Pick<OperationContext, 'listing'>> {
   readonly unreachable: Map<string, Failed>;
 }
 
 /** Lists the named labs, and the selected lab if it has no name. A lab that cannot be read has the state `unknown`. */
-export async function listLabs(environment: Environment): Promise<Result<readonly LabSummary[]>> {
-  const labs = await readLabs(environment.env, [environment.cwd]);
+export async function listLabs(caller: CallContext): Promise<Result<LabList>> {
+  const { env, cwd, selected, signal } = caller;
+  const labs = await readLabs(env, [cwd]);
   if (!labs.ok) return labs;
-  const { selected } = environment;
   const shared: Shared = { unreachable: new Map(), listing: {} };
   const [limit, oneAtATime] = [pLimit(maxParallelLabs), pLimit(1)];
   const describe = async ({ name, home, project, identity = null }: ListedLab): Promise<LabSummary[]> => {
     if (name === null && (await labRegistry.contents(home)) === 'nothing') return [];
     const lab = { name, home, project };
-    const located = await locateLab({ ...lab, selectedBy: 'name', manifest: null }, { ...environment, server: null });
+    const located = await locateLab({ ...lab, selectedBy: 'name', manifest: null }, { env, server: null });
     const remote = located.ok ? located.value.remote : undefined;
-    const read = async () => (located.ok ? summarize({ ...environment, selected: located.value }, shared) : located);
+    const read = async () => (located.ok ? summarize(located.value, caller, shared) : located);
     // A login to a server may ask a question.
     const summary = await (remote === undefined ? read() : oneAtATime(read));
     return [
@@ -54,14 +59,20 @@ export async function listLabs(environment: Environment): Promise<Result<readonl
   };
   const listed = [...labs.value.all, ...(selected?.name === null ? [selected] : [])];
   const summaries = (await limit.map(listed, describe)).flat();
-  return environment.signal.aborted ? fail(failure('interrupted', { command: 'list' })) : ok(summaries);
+  if (signal.aborted) return fail(failure('interrupted', { command: 'list' }));
+  const server = caller.labOptions?.remote ?? noServer;
+  return ok({ labs: summaries, server: server === noServer ? null : server });
 }
 
 /** A server that does not answer is tried only once. */
-async function summarize(environment: Environment, { unreachable, listing }: Shared): Promise<Result<Summary>> {
-  const remote = environment.selected?.remote;
+async function summarize(
+  lab: SelectedLab,
+  { contextOf, operations }: CallContext,
+  { unreachable, listing }: Shared,
+): Promise<Result<Summary>> {
+  const { remote } = lab;
   if (remote?.inUse === false) return ok({ diskBytes: 0, state: 'empty', nodes: [], note: null });
-  const context = openContext(ok(null), environment);
+  const context = contextOf(lab);
   if (remote === undefined) return operations.summary({}, { ...context, listing });
   const summary = unreachable.get(remote.server) ?? (await operations.summary({}, context));
   await context.remote?.close();

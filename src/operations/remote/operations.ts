@@ -70,7 +70,6 @@ async function run<Name extends OperationName>(
   request: RequestOf<Name>,
   context: OperationContext,
 ): Promise<Result<ResultOf<Name> | null>> {
-  if (specs[name].runsOn === 'client') return localOperations[name](request, context);
   if ('fromLab' in request && typeof request.fromLab === 'string')
     return usageError('a lab on a server cannot start from another lab. Omit --from');
   // A suggestion is not worth another attempt to connect.
