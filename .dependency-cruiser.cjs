@@ -14,8 +14,11 @@ const allowedImports = {
   library: ['operations', 'lab', 'ui', 'core'],
 };
 
-/** The declarations of the operations. They load only each other. */
+/** The declarations of the operations. They load only each other and `valueChecks`. */
 const specs = 'operations/(define|fields|specs|[^/]+/spec)\\.ts$';
+
+/** The checks of values that the rules of specs share with the manifest. They import nothing. */
+const valueChecks = 'core/(image/box-files|provision/timeout)\\.ts$';
 
 /** `remote` is no family: like call.ts, it stands above them, and passes their operations to a server. */
 const family = '^src/operations/(?!remote/)([^/]+)/';
@@ -86,7 +89,13 @@ module.exports = {
       name: 'specs-stand-alone',
       severity: 'error',
       from: { path: `^src/${specs}` },
-      to: { pathNot: `^src/(${specs}|core/commands/traits\\.ts$)` },
+      to: { pathNot: `^src/(${specs}|core/commands/traits\\.ts$|${valueChecks})` },
+    },
+    {
+      name: 'value-checks-stand-alone',
+      severity: 'error',
+      from: { path: `^src/${valueChecks}` },
+      to: {},
     },
     {
       name: 'families-stand-alone',

@@ -4,7 +4,7 @@ import { providers } from '../convert/vagrant/recording.ts';
 import { oneLine } from '../core/base/text.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
-import { boxFileRefusal, isBoxFile } from '../core/image/boxes.ts';
+import { boxFileRefusal, isBoxFile } from '../core/image/box-files.ts';
 import { type Conversion, convertVagrantfile, findVagrantfile, pathExists } from '../lab/convert.ts';
 import { resolvePath } from '../lab/working-directory.ts';
 import { manifestOfInventory } from './init-inventory.ts';

@@ -1,6 +1,6 @@
 // The options of the CLI itself, and the values whose meaning depends on the caller.
 import { ok, type Result, usageError } from '../core/errors/result.ts';
-import { parseTimeout } from '../core/provision/model.ts';
+import { parseTimeout, timeoutProblem } from '../core/provision/timeout.ts';
 import type { Command, OptionSpec } from './command.ts';
 
 export const globalOptions: readonly OptionSpec[] = [
@@ -35,7 +35,6 @@ export function hasYesOption({ options }: Pick<Command, 'options'>): boolean {
 
 /** Reads `--timeout` in seconds. Null if the option is absent. */
 export function timeoutOption(text: string | null): Result<number | null> {
-  const seconds = text === null ? null : parseTimeout(text);
-  if (text === null || seconds !== null) return ok(seconds);
-  return usageError(`--timeout ${text}: expected 1s to 24h, for example 90s, 10m or 2h`);
+  const problem = timeoutProblem(text);
+  return problem === false ? ok(text === null ? null : parseTimeout(text)) : usageError(problem);
 }

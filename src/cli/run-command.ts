@@ -13,7 +13,6 @@ const handWritten: Partial<Record<Family, () => Promise<{ readonly commands: Han
   access: () => import('./commands/access.ts'),
   apply: () => import('./commands/apply.ts'),
   host: () => import('./commands/host.ts'),
-  image: () => import('./commands/image.ts'),
   inspect: () => import('./commands/inspect.ts'),
   network: () => import('./commands/network.ts'),
   snapshot: () => import('./commands/snapshot.ts'),

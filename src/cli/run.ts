@@ -255,14 +255,15 @@ function nameLab(outcome: CommandOutcome, { lab }: LabChoice, { command, invocat
   if (heading === null) return detailed;
   const withHeading = <T extends Output>(output: T): T => ({ ...output, text: [heading, output.text].join('\n\n') });
   if (detailed.kind === 'result') return withHeading(detailed);
-  return name === 'doctor' && detailed.report !== null
+  return command.name === 'doctor' && detailed.report !== null
     ? { ...detailed, report: withHeading(detailed.report) }
     : detailed;
 }
 
 function headingOf(lab: SelectedLab, command: CallName, isDryRun: boolean): string | null {
   const { name, remote } = lab;
-  if (command === 'doctor' || command === 'setup') return remote === undefined ? null : `server: ${remote.server}`;
+  if (command === 'doctor' || command === 'doctor --boot' || command === 'setup')
+    return remote === undefined ? null : `server: ${remote.server}`;
   const mayDiscard = specs[command].discards === true || command === 'stop';
   // The directory may have selected a lab that the user did not expect.
   const isImplied = lab.selectedBy === 'directory' && lab.project !== null && command !== 'stop';

@@ -12,6 +12,7 @@ const families = {
   copies: () => import('./copies/work.ts'),
   disk: () => import('./disk/work.ts'),
   fault: () => import('./fault/work.ts'),
+  help: () => import('./help/work.ts'),
   host: () => import('./host/work.ts'),
   image: () => import('./image/work.ts'),
   inspect: () => import('./inspect/work.ts'),

@@ -12,6 +12,7 @@ const families: Record<Family, () => Promise<{ readonly views: Views }>> = {
   copies: () => import('./copies/view.ts'),
   disk: () => import('./disk/view.ts'),
   fault: () => import('./fault/view.ts'),
+  help: () => import('./help/view.ts'),
   host: () => import('./host/view.ts'),
   image: () => import('./image/view.ts'),
   inspect: () => import('./inspect/view.ts'),

@@ -5,6 +5,7 @@ import { copySpecs } from './copies/spec.ts';
 import type { Fields, LineFacts, NoFields, Spec, Values } from './define.ts';
 import { diskSpecs } from './disk/spec.ts';
 import { faultSpecs } from './fault/spec.ts';
+import { helpSpecs } from './help/spec.ts';
 import { hostSpecs } from './host/spec.ts';
 import { imageSpecs } from './image/spec.ts';
 import { inspectSpecs } from './inspect/spec.ts';
@@ -27,6 +28,7 @@ const families = {
   disk: { group: 'Manage disks and images', specs: diskSpecs },
   image: { group: 'Manage disks and images', specs: imageSpecs },
   host: { group: 'Set up the host', specs: hostSpecs },
+  help: { group: 'Get help', specs: helpSpecs },
 };
 
 export type Family = keyof typeof families;

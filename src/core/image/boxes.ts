@@ -1,4 +1,5 @@
 // Maps the name of a Vagrant box to a catalog image, and recognizes box files.
+import { boxFileRefusal, isBoxFile } from './box-files.ts';
 import { findCatalogImage } from './catalog.ts';
 import { imageFamilies, type ImageFamily } from './publishers.ts';
 
@@ -46,15 +47,6 @@ export function is32BitBox(name: string): boolean {
   if (/(?<![a-z\d])(?:[xa]32|i[3-6]86|x86(?![-_]64)|armhf|32-?bit)(?![a-z\d])/iu.test(name)) return true;
   return /[a-z_-]32(?:\.box)?$/iu.test(name) && !/fedora|^fc?32/iu.test(name);
 }
-
-/** Whether a path or a URL names a `.box` file. */
-export function isBoxFile(text: string): boolean {
-  const path = text.includes('://') ? text.replaceAll(/^[^/]*\/\/[^/]*|[?#].*/gsu, '') : text;
-  return /\.box$/iu.test(path.trim());
-}
-
-export const boxFileRefusal =
-  'most Vagrant boxes have no working cloud-init, so an unpacked box is not a usable image; name a catalog image or import a cloud image';
 
 /** Why a name of a box or a box file is not an image, and what to use instead. Null for any other text. */
 export function boxAdvice(text: string): string | null {

@@ -1,7 +1,8 @@
 // The value types of a node's image and its version, and their form in the saved manifest.
 import * as z from 'zod';
 import type { Failure } from '../errors/result.ts';
-import { boxAdvice, boxFileRefusal, isBoxFile } from '../image/boxes.ts';
+import { boxFileRefusal, isBoxFile } from '../image/box-files.ts';
+import { boxAdvice } from '../image/boxes.ts';
 import { type ImageSelector, type ImageUrls, parseChecksum, parseImageSelector } from '../image/selector.ts';
 import { matching, scalar, text, textOrNumberSchema } from './value-readers.ts';
 import { Input, mapping, ValueType } from './value-type.ts';

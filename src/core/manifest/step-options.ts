@@ -1,6 +1,7 @@
 // The value types of the step options that have a syntax of their own. Some variables use them too.
 import * as z from 'zod';
-import { type HostTerm, parseTimeout, type SecretSource, type StepEnvironment } from '../provision/model.ts';
+import type { HostTerm, SecretSource, StepEnvironment } from '../provision/model.ts';
+import { parseTimeout } from '../provision/timeout.ts';
 import type { NoticeReason } from '../report/notice-explanations.ts';
 import { scalar } from './value-readers.ts';
 import { type Input, invalid, type Invalid, objectSchema, shared, unreadMapping, ValueType } from './value-type.ts';

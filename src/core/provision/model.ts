@@ -255,19 +255,3 @@ export interface StepDescription {
   readonly serial?: true;
   readonly manual?: true;
 }
-
-const secondsPerUnit: { readonly [unit: string]: number } = { s: 1, m: 60, h: 3600 };
-const maxTimeoutSeconds = 24 * 3600;
-
-/** Parses `90`, `90s`, `10 min` or `1h30m` into seconds. Null unless the time is from 1 s to 24 h. */
-export function parseTimeout(text: string): number | null {
-  const part = /(\d{1,6}(?:\.\d+)?) ?(?:(h)(?:ours?|rs?)?|(m)(?:in(?:ute)?s?)?|s(?:ec(?:ond)?s?)?|$) ?/guy;
-  let seconds = 0;
-  let length = 0;
-  for (const [whole, amount, hours, minutes] of text.toLowerCase().matchAll(part)) {
-    seconds += Number(amount) * (secondsPerUnit[hours ?? minutes ?? 's'] ?? 1);
-    length += whole.length;
-  }
-  const isValid = length === text.length && Number.isInteger(seconds) && seconds >= 1 && seconds <= maxTimeoutSeconds;
-  return isValid ? seconds : null;
-}

@@ -1,8 +1,20 @@
-// The operations that check and prepare the host, and the commands that describe Paddock itself.
+// The operations that check and prepare the host, and the command for shell completion.
+import { timeoutProblem } from '../../core/provision/timeout.ts';
 import { clientQuery, defineOperation, flag, hostChange, internal, required, sharedQuery, text } from '../define.ts';
 import { archOf, dryRunOf, file, image, yes } from '../fields.ts';
 
 export const shells = ['bash', 'zsh', 'fish'] as const;
+
+const bootCheck = {
+  /** True without a value. */
+  boot: {
+    ...internal<string | boolean>(false),
+    value: '[image]',
+    selects: 'doctor --boot',
+    description: "Test a lab of this image (default: the project's image, or that of init)",
+  },
+  timeout: text('time', 'With --boot, the time limit of each boot, such as 30m (default: vm_boot_timeout)'),
+};
 
 export const hostSpecs = {
   doctor: defineOperation(sharedQuery, {
@@ -10,21 +22,16 @@ export const hostSpecs = {
     summary: 'Check the host and suggest fixes',
     details:
       'With --boot, also creates, tests and destroys a temporary lab. Only the image is kept. If a killed check left its lab, any later doctor removes it.',
-    options: {
-      /** True without a value. */
-      boot: {
-        ...internal<string | boolean>(false),
-        value: '[image]',
-        description: "Test a lab of this image (default: the project's image, or that of init)",
-      },
-      timeout: text('time', 'With --boot, the time limit of each boot, such as 30m (default: vm_boot_timeout)'),
-    },
+    options: bootCheck,
+    rules: [
+      ({ timeout }) => timeoutProblem(timeout),
+      ({ boot, timeout }) => boot === false && timeout !== null && '--timeout requires --boot',
+    ],
     examples: ['paddock doctor', 'paddock doctor --boot', 'paddock doctor --boot el9 --json'],
     showsProgress: true,
   }),
-  'doctor --boot': defineOperation(hostChange, {
-    options: { image: internal<string | null>(null), timeoutSeconds: internal<number | null>(null) },
-  }),
+  // Its temporary lab is in no registry.
+  'doctor --boot': defineOperation(hostChange, { updatesRegistry: false, options: bootCheck }),
   setup: defineOperation(hostChange, {
     manifest: 'definitions',
     summary: 'Install missing host packages',
@@ -51,16 +58,5 @@ export const hostSpecs = {
       ),
     },
     examples: ['paddock completion bash', 'paddock completion fish'],
-  }),
-  explain: defineOperation(clientQuery, {
-    group: 'Get help',
-    summary: 'Explain an error, warning, label or manifest variable',
-    arguments: { name: text('name', 'Code, label or variable; omit it to list all names') },
-    examples: ['paddock explain', 'paddock explain nodes_removed', 'paddock explain vm_mem', 'paddock explain reload'],
-  }),
-  version: defineOperation(clientQuery, {
-    group: 'Get help',
-    summary: 'Print the version',
-    examples: ['paddock version --json'],
   }),
 };

@@ -1,6 +1,7 @@
 // Operations that check and prepare the host.
 import { ok, type Result } from '../../core/errors/result.ts';
 import type { LoadedManifest, ManifestLocation } from '../../core/manifest/loaded.ts';
+import { parseTimeout } from '../../core/provision/timeout.ts';
 import type { BootReport } from '../../core/report/boot-check.ts';
 import type { SetUpHostReport } from '../../core/report/reports.ts';
 import { warning } from '../../core/warnings/catalog.ts';
@@ -27,9 +28,11 @@ export const work = inLab({
 
 async function checkBoot(
   ports: LabPorts,
-  { image, timeoutSeconds }: LabRequest<'doctor --boot'>,
+  { boot, timeout }: LabRequest<'doctor --boot'>,
   context: CallContext,
 ): Promise<Result<BootReport>> {
+  const image = typeof boot === 'string' ? boot : null;
+  const timeoutSeconds = timeout === null ? null : parseTimeout(timeout);
   const manifest = await loadManifest(ports, { file: null, cwd: context.cwd });
   if (image === null && !manifest.ok && manifest.failures.some(({ reason }) => reason !== 'manifest_not_found'))
     return manifest;

@@ -6,16 +6,13 @@ import { expandChecksum, isChecksum } from '../../core/image/selector.ts';
 import { type OperationContext, withPorts } from '../../lab/context.ts';
 import { withImageUrls } from '../../lab/hosted-images.ts';
 import { loadManifest } from '../../lab/manifest.ts';
-import type { FetchRequest, ImageStore, ImageUpdate, ImportRequest } from '../../ports/images.ts';
-import type { OptionsOf } from '../specs.ts';
+import type { FetchRequest, ImageStore, ImageUpdate } from '../../ports/images.ts';
+import type { InputOf, OptionsOf } from '../specs.ts';
+import { type ImageSource, readSource } from './source.ts';
 
 type Arch = StoredImage['arch'];
 
 type ArchRequest = Pick<OptionsOf<'image pull'>, 'arch'>;
-
-type ImportImageRequest = ArchRequest &
-  Pick<ImportRequest, 'name' | 'boot'> &
-  (Pick<ImportRequest, 'file' | 'checksum'> | { readonly url: string; readonly checksum: string });
 
 export interface CachedImage {
   readonly image: StoredImage;
@@ -93,7 +90,14 @@ export function buildImage(request: OptionsOf<'image build'>, context: Operation
   });
 }
 
-export function importImage(request: ImportImageRequest, context: OperationContext): Promise<Result<CachedImage>> {
+/** The client of a server has already read the source, because it uploads a file. */
+export async function importImage(
+  given: InputOf<'image import'> | ImageSource,
+  context: OperationContext,
+): Promise<Result<CachedImage>> {
+  const source = readSource(given, context);
+  if (!source.ok) return source;
+  const request = source.value;
   return withCache(request, context, async ({ images, arch, hostArch, fetchRequest }) => {
     if (isChecksum(request.name) && (request.checksum ?? request.name) !== request.name)
       return usageError('--name and --sha256 give different checksums');

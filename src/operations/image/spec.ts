@@ -23,6 +23,8 @@ const selectors = required(list('image', imageHelp));
 const arch = archOf('amd64 or arm64 (default: the architecture of this host)');
 const force = flag('Also delete files whose use is not tracked, which a lab may still need');
 
+const sharedHostChange = { ...hostChange, runsOn: 'both' } as const;
+
 const update = {
   summary: 'Download the latest builds of images',
   details: 'Only new nodes use the new builds. Existing nodes do not change.',
@@ -57,7 +59,7 @@ export const imageSpecs = {
     options: { arch, force: flag('Rebuild even if the recipe has not changed') },
     examples: ['paddock image build mini', 'paddock image build mini --arch arm64', 'paddock image build debian'],
   }),
-  'image import': defineOperation(hostChange, {
+  'image import': defineOperation(sharedHostChange, {
     transfer: upload,
     summary: 'Add a qcow2 or raw disk image to the cache as local-NAME',
     details: 'The file can be compressed with gzip, xz or zstd.',

@@ -10,6 +10,7 @@ import { userSshConfig } from '../../lab/user-ssh-config.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { installSshConfig } from '../access/connections.ts';
 import { localOperations, type OperationName, type RequestOf, type ResultOf } from '../call.ts';
+import { readSource } from '../image/source.ts';
 import { type NameWith, specs } from '../specs.ts';
 import { callServer } from './call.ts';
 import { clone, importLab, up } from './creation.ts';
@@ -37,6 +38,10 @@ const clientOperations: { readonly [Name in OperationName]?: ClientOperation<Nam
   'ssh-config': (lab, _request, context) => readSshConfig(lab, context, 'print'),
   'ssh-config install': (lab, request, context) =>
     installSshConfig(request, context, () => readSshConfig(lab, context, 'install')),
+  async 'image import'(lab, request, context) {
+    const source = readSource(request, context);
+    return source.ok ? callServer(lab, 'image import', source.value, context) : source;
+  },
   // A new login also sees the groups that the user has joined since the last one.
   async doctor(lab, request, context) {
     await retireConnection(lab.connection.access);

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, test } from 'vitest';
-import { boxFileRefusal } from '../../../src/core/image/boxes.ts';
+import { boxFileRefusal } from '../../../src/core/image/box-files.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { runInProcess } from '../../unit/cli/run-in-process.ts';
 

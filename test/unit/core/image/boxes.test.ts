@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { imageForBox, isBoxFile } from '../../../../src/core/image/boxes.ts';
+import { isBoxFile } from '../../../../src/core/image/box-files.ts';
+import { imageForBox } from '../../../../src/core/image/boxes.ts';
 import { findCatalogImage } from '../../../../src/core/image/catalog.ts';
 
 const boxes = [

@@ -3,7 +3,7 @@ import { parseManifest } from '../../../../src/core/manifest/inventory.ts';
 import { renderSavedManifest } from '../../../../src/core/manifest/render.ts';
 import { resolveManifest } from '../../../../src/core/manifest/resolve.ts';
 import { MaskedLines } from '../../../../src/core/provision/masking.ts';
-import { parseTimeout } from '../../../../src/core/provision/model.ts';
+import { parseTimeout } from '../../../../src/core/provision/timeout.ts';
 import { reasonsOf, resolved, valueOf } from '../../engine/lab.ts';
 import { provisioningOf, withSteps } from '../../engine/provision/steps-lab.ts';
 
