@@ -8,7 +8,7 @@ import type { OperationContext } from '../../lab/context.ts';
 import type { GuestOutput } from '../../ports/guest.ts';
 import { withGuest } from './sessions.ts';
 
-interface GitRequest {
+export interface GitRequest {
   /** Null selects the control node. */
   readonly node: string | null;
   /** A repository in the guest. A relative path starts at the node's first checkout. */
