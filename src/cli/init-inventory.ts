@@ -14,10 +14,10 @@ import { pathExists } from '../lab/convert.ts';
 import { downloadedImage } from '../lab/default-image.ts';
 import { resolvePath } from '../lab/working-directory.ts';
 import type { OptionName, OptionsOf } from '../operations/specs.ts';
+import { firstCommands } from '../ui/playbook-advice.ts';
 import type { Invocation } from './command.ts';
 import { internetOption, overlapWarnings } from './init-internet.ts';
 import { checkImage, givenOptions, type InitInvocation, type NewManifest, sizeOptions } from './init-settings.ts';
-import { firstCommands } from './playbook-advice.ts';
 
 /** The paths are absolute. */
 export async function manifestOfInventory(

@@ -1,10 +1,9 @@
 // The `paddock-inventory` executable, which implements Ansible's protocol for inventory scripts.
 import type { Writable } from 'node:stream';
-import { scriptHostVariables, scriptInventory } from '../core/ansible/connections.ts';
 import { attempt } from '../core/base/primitives.ts';
 import { manifestVariable } from '../lab/environment.ts';
+import { dynamicInventoryText, unreachableText } from '../operations/access/inventory-view.ts';
 import { readDynamicInventory } from '../operations/dynamic-inventory.ts';
-import { commandFailureJson, failureLines } from '../ui/errors.ts';
 
 const usage = `Usage: paddock-inventory --list | --host NAME
 
@@ -20,19 +19,14 @@ export async function runInventoryScript(argv: readonly string[], process: NodeJ
     return 2;
   }
 
-  const { inventory, failures } = await readDynamicInventory({
+  const report = await readDynamicInventory({
     env: process.env,
     cwd: attempt(() => process.cwd()),
     signal: new AbortController().signal,
     streams: process,
   });
-  if (failures.length > 0) {
-    const described = commandFailureJson(failures, { file: null, home: null });
-    const lines = failureLines(described.failures, described.next);
-    await print(process.stderr, ['paddock-inventory: all hosts are marked unreachable', ...lines].join('\n'));
-  }
-  const json = host === undefined ? scriptInventory(inventory) : scriptHostVariables(inventory, host);
-  return print(process.stdout, JSON.stringify(json, null, 2));
+  if (report.failures.length > 0) await print(process.stderr, unreachableText(report));
+  return print(process.stdout, dynamicInventoryText(report, host));
 }
 
 /** Waits until a pipe has taken the whole text, and returns an exit status. */

@@ -1,13 +1,13 @@
 // Reads the request of a command from its line, and performs the operation or runs the command's own code.
-import { type Failure, ok, type Result, usageError } from '../core/errors/result.ts';
+import { ok, type Result, usageError } from '../core/errors/result.ts';
 import { noServer } from '../lab/selection/selection.ts';
 import { resolvePath } from '../lab/working-directory.ts';
 import type { OperationName } from '../operations/call.ts';
-import { type Field, type LineFacts, Problem } from '../operations/define.ts';
+import { type Field, type Fields, type LineFacts, Problem, type Values } from '../operations/define.ts';
 import { perform } from '../operations/perform.ts';
 import { type CallName, type Family, findProblem, isCallName, type OptionName, specs } from '../operations/specs.ts';
 import { failedOutcome } from '../ui/outcomes.ts';
-import type { Command, CommandOutcome, HandWritten, Invocation } from './command.ts';
+import type { Command, CommandOutcome, CommandResult, HandWritten, Invocation } from './command.ts';
 
 const handWritten: Partial<Record<Family, () => Promise<{ readonly commands: HandWritten }>>> = {
   access: () => import('./commands/access.ts'),
@@ -15,19 +15,21 @@ const handWritten: Partial<Record<Family, () => Promise<{ readonly commands: Han
   host: () => import('./commands/host.ts'),
   inspect: () => import('./commands/inspect.ts'),
   network: () => import('./commands/network.ts'),
-  snapshot: () => import('./commands/snapshot.ts'),
 };
 
 export async function runCommand(command: Command, invocation: Invocation): Promise<CommandOutcome> {
   const request = readRequest(command, invocation);
   if (!request.ok) return failedOutcome(request);
+  const problem = findProblem(command.name, request.value, lineFacts(invocation));
+  const result = problem === null ? await dispatch(command, request.value as never, invocation) : usageError(problem);
+  const outcome = 'kind' in result ? result : failedOutcome(result);
+  if (command.name !== 'ssh' && command.name !== 'exec') return outcome;
+  return (await import('./sessions.ts')).withCommandAdvice(command.name, outcome, invocation);
+}
+
+async function dispatch(command: Command, request: never, invocation: Invocation): Promise<CommandResult> {
   const own = (await handWritten[command.family]?.())?.commands[command.name];
-  const values = request.value as never;
-  const result = await (own?.(values, invocation) ??
-    perform(callName(command, invocation) as OperationName, values, invocation));
-  return 'kind' in result
-    ? result
-    : failedOutcome({ failures: result.failures.map((each) => withSeparatorAdvice(each, invocation)) });
+  return own?.(request, invocation) ?? perform(callName(command, invocation) as OperationName, request, invocation);
 }
 
 /** Some options turn a command into another operation, with other traits. */
@@ -36,12 +38,15 @@ export function callName({ name, fields }: Command, { options }: Pick<Invocation
   return selected.find(isCallName) ?? name;
 }
 
-function readRequest({ name, fields }: Command, invocation: Invocation): Result<object> {
+function readRequest({ name, fields, takesGuestCommand }: Command, invocation: Invocation): Result<Values<Fields>> {
+  // The words after `--` are always the command, so the names in a lab cannot change the meaning of a line.
+  const omitsNode = takesGuestCommand === true && (invocation.omitsNode === true || invocation.options.all === true);
+  const words = omitsNode ? [undefined, ...invocation.arguments] : invocation.arguments;
   const positions = Object.keys(specs[name].arguments ?? {});
   const request: Record<string, unknown> = {};
   for (const [key, field] of Object.entries(fields)) {
     const typed = positions.includes(key)
-      ? readArgument(field, invocation.arguments.slice(positions.indexOf(key)))
+      ? readArgument(field, words.slice(positions.indexOf(key)))
       : invocation.options[(field.long ?? key) as OptionName];
     const value: unknown = typeof typed === 'string' ? (field.parse?.(typed) ?? typed) : (typed ?? field.initial);
     if (value instanceof Problem) return usageError(value.text);
@@ -49,8 +54,7 @@ function readRequest({ name, fields }: Command, invocation: Invocation): Result<
     if (!resolved.ok) return resolved;
     request[key] = resolved.value;
   }
-  const problem = findProblem(name, request, lineFacts(invocation));
-  return problem === null ? ok(request) : usageError(problem);
+  return ok(request);
 }
 
 function lineFacts({ global: { format, lab, home, remote = noServer }, environment }: Invocation): LineFacts {
@@ -63,12 +67,6 @@ function lineFacts({ global: { format, lab, home, remote = noServer }, environme
   };
 }
 
-function readArgument({ repeats }: Field, rest: readonly string[]): string | readonly string[] | undefined {
+function readArgument({ repeats }: Field, rest: readonly (string | undefined)[]): unknown {
   return repeats && rest.length > 0 ? rest : rest[0];
-}
-
-/** A first operand that resembles no node may be a program. A single word after `ssh` is more likely a node. */
-function withSeparatorAdvice(each: Failure, { asGuestCommand, arguments: words }: Invocation): Failure {
-  if (each.reason !== 'unknown_node' || each.nearest !== null || asGuestCommand === undefined) return each;
-  return words.length > 1 || each.name.includes(' ') ? { ...each, asGuestCommand } : each;
 }

@@ -1,63 +1,43 @@
 // `ssh`, `exec` and `console`, which give the user's terminal to a guest.
-import { ok, type Result, usageError } from '../core/errors/result.ts';
-import { findRelativeSocket, type Forwarding, shellCommand } from '../core/guest/session.ts';
-import { sshErrorStatus } from '../core/guest/ssh.ts';
-import type { ProvisionReport } from '../core/report/reports.ts';
-import { type OperationContext, readingStateOnce } from '../lab/context.ts';
+import { type Failure, ok, type Result } from '../core/errors/result.ts';
+import { notFoundStatus } from '../core/guest/session.ts';
+import { readingStateOnce } from '../lab/context.ts';
 import { operations, type RequestOf } from '../operations/call.ts';
+import { perform } from '../operations/perform.ts';
 import type { OptionsOf } from '../operations/specs.ts';
-import { type CommandResult, hasTerminal, type Invocation, passedThrough } from './command.ts';
-import { missingCommand, readEnvironment, splitNode } from './guest-command.ts';
+import { type CommandOutcome, type CommandResult, hasTerminal, type Invocation, passedThrough } from './command.ts';
 
 export async function runSsh(request: OptionsOf<'ssh'>, invocation: Invocation): Promise<CommandResult> {
-  const context = readingStateOnce(invocation);
-  const { node, argv: words } = splitNode(invocation);
-  const forwarding = readForwarding(request, words);
-  if (!forwarding.ok) return forwarding;
-  const env = await readEnvironment('ssh', request, invocation);
-  if (!env.ok) return env;
-  if (forwarding.value.forwardOnly && env.value !== undefined)
-    return usageError('-N starts no shell, so it takes no variables');
-  if (invocation.global.format !== 'text') return interactiveOnly({ command: 'ssh', node }, invocation);
-  return runSession(
-    {
-      command: 'ssh',
-      node,
-      argv: shellCommand(words),
-      env: env.value,
-      forwarding: forwarding.value,
-      showsHints: hasTerminal(invocation),
-    },
-    context,
-  );
+  const values = await readEnvironment('ssh', request, invocation);
+  if (!values.ok) return values;
+  const session = await operations['resolve ssh']({ ...request, values: values.value }, invocation);
+  if (!session.ok) return session;
+  if (invocation.global.format === 'text') return attach(session.value, invocation);
+  return perform('refuse structured session', { command: 'ssh', node: request.node }, invocation);
 }
 
-export async function runExec(request: OptionsOf<'exec'>, invocation: Invocation): Promise<CommandResult> {
-  const context = readingStateOnce(invocation);
-  const { all: isAll, parallel } = request;
-  const { node, argv } = isAll ? { node: null, argv: invocation.arguments } : splitNode(invocation);
-  if (argv.length === 0) return missingCommand(invocation, context);
-  const variables = await readEnvironment('exec', request, invocation);
-  if (!variables.ok) return variables;
-  const env = variables.value;
-  if (isAll) return execOnSeveral({ nodes: null, argv, env, parallel }, invocation);
-  if (node !== null) {
-    const members = await operations['group members']({ name: node }, context);
-    if (!members.ok) return members;
-    if (members.value !== null)
-      return execOnSeveral({ nodes: [node], argv, env, parallel }, { ...invocation, ...context });
+export async function runExec(request: OptionsOf<'exec'>, caller: Invocation): Promise<CommandResult> {
+  const invocation = { ...caller, ...readingStateOnce(caller) };
+  if (request.command.length === 0)
+    return perform('refuse missing command', { node: request.node, asGuestCommand: caller.asGuestCommand }, invocation);
+  const values = await readEnvironment('exec', request, invocation);
+  if (!values.ok) return values;
+  const resolved = await operations['resolve exec']({ ...request, values: values.value }, invocation);
+  if (!resolved.ok) return resolved;
+  if ('several' in resolved.value) {
+    const { several } = resolved.value;
+    const { withNodeOutput } = await import('./node-output.ts');
+    return withNodeOutput(invocation, { labelSingleNode: true }, (each) => perform('exec nodes', several, each));
   }
-  if (parallel !== undefined) return usageError('--parallel requires --all, or a group before --');
-  if (invocation.global.format === 'text')
-    return runSession({ command: 'exec', node, argv, env, showsHints: hasTerminal(invocation) }, context);
-  const result = await operations.exec({ node, argv, env }, context);
-  return result.ok ? { kind: 'result', exit: result.value.exitStatus, json: result.value, text: '' } : result;
+  const { single } = resolved.value;
+  if (invocation.global.format === 'text') return attach({ command: 'exec', ...single }, invocation);
+  return perform('exec', single, invocation);
 }
 
 export async function runConsole(request: OptionsOf<'console'>, invocation: Invocation): Promise<CommandResult> {
-  const { node, root, run } = request;
-  if (invocation.global.format !== 'text') return interactiveOnly({ command: 'console', node }, invocation);
-  if (run !== null && !root) return usageError('--run requires --root');
+  const { node, root } = request;
+  if (invocation.global.format !== 'text')
+    return perform('refuse structured session', { command: 'console', node }, invocation);
   return passedThrough(await operations.console(root ? rootShellRequest(request, invocation) : { node }, invocation));
 }
 
@@ -72,38 +52,44 @@ function rootShellRequest(
   return { node, root: { kind: 'terminal', rows, columns, type: env['TERM'] ?? '' } };
 }
 
-function readForwarding(request: OptionsOf<'ssh'>, command: readonly string[]): Result<Forwarding> {
-  const { forwardAgent, local, remoteForward: remote, dynamic, forwardOnly } = request;
-  const forwarding = { forwardAgent, local, remote, dynamic, forwardOnly };
-  if (forwarding.forwardOnly && command.length > 0) return usageError('ssh takes a command or -N, not both');
-  const socket = findRelativeSocket(forwarding);
-  return socket === undefined ? ok(forwarding) : usageError(`cannot forward socket ${socket}; use an absolute path`);
+async function attach(session: RequestOf<'session'>, invocation: Invocation): Promise<CommandResult> {
+  return passedThrough(await operations.session({ ...session, showsHints: hasTerminal(invocation) }, invocation));
 }
 
-async function execOnSeveral(command: RequestOf<'exec nodes'>, invocation: Invocation): Promise<CommandResult> {
-  const { nodesOutcome, streamNodeOutput } = await import('./node-output.ts');
-  const run = async (context: OperationContext) =>
-    nodesOutcome(await operations['exec nodes'](command, context), summarizeExec);
-  if (invocation.global.format !== 'text') return run(invocation);
-  return streamNodeOutput({ labelSingleNode: true }, (onOutput) => run({ ...invocation, onOutput }));
-}
-
-function summarizeExec({ status, nodes }: ProvisionReport): { text: string; exit: number } {
-  const highest = Math.max(0, ...nodes.map(({ exitStatus }) => exitStatus ?? sshErrorStatus));
-  return { text: '', exit: status === 'cancelled' ? 130 : highest };
-}
-
-async function runSession(request: RequestOf<'session'>, context: OperationContext): Promise<CommandResult> {
-  return passedThrough(await operations.session(request, context));
-}
-
-/** Refuses structured output. A problem with the node takes precedence. */
-async function interactiveOnly(
-  { command, node }: RequestOf<'check access'>,
+/** Undefined without variables. A file may be stdin. Also removes the values of `-e` from this process's line in the process list. */
+async function readEnvironment(
+  command: 'ssh' | 'exec',
+  { dotenv: files, env: assignments }: Pick<OptionsOf<typeof command>, 'dotenv' | 'env'>,
   invocation: Invocation,
-): Promise<CommandResult> {
-  const available = await operations['check access']({ node, command }, invocation);
-  if (!available.ok) return available;
-  const alternative = command === 'ssh' ? 'exec NODE COMMAND' : 'logs NODE';
-  return usageError(`${command} is interactive and does not support --json or --yaml; use ${alternative} with --json`);
+): Promise<Result<RequestOf<'exec'>['env']>> {
+  if (files.length + assignments.length === 0) return ok(undefined);
+  if (assignments.some((each) => each.includes('=')))
+    process.title = ['paddock', command, ...invocation.arguments].join(' ');
+  const { readVariables } = await import('../lab/variables.ts');
+  return readVariables({ files, assignments }, { ...invocation.environment, signal: invocation.signal });
+}
+
+/** Reports the likely mistakes in the line of a guest's command that was not found or could not start. */
+export async function withCommandAdvice(
+  command: 'ssh' | 'exec',
+  outcome: CommandOutcome,
+  invocation: Invocation,
+): Promise<CommandOutcome> {
+  const { arguments: words, omitsNode = false, options, signal, environment } = invocation;
+  const hasNotRun = outcome.kind === 'failed' || (outcome.kind !== 'stream' && outcome.exit === notFoundStatus);
+  if (hasNotRun && !signal.aborted) {
+    const advice = await operations['explain command'](
+      { command, words, omitsNode, all: options.all === true },
+      invocation,
+    );
+    for (const event of advice.ok ? advice.value : []) (await environment.openEvents()).emit(event);
+  }
+  if (outcome.kind !== 'failed') return outcome;
+  return { ...outcome, failures: outcome.failures.map((each) => withSeparatorAdvice(each, invocation)) };
+}
+
+/** A first operand that resembles no node may be a program. A single word after `ssh` is more likely a node. */
+function withSeparatorAdvice(each: Failure, { asGuestCommand, arguments: words }: Invocation): Failure {
+  if (each.reason !== 'unknown_node' || each.nearest !== null || asGuestCommand === undefined) return each;
+  return words.length > 1 || each.name.includes(' ') ? { ...each, asGuestCommand } : each;
 }

@@ -24,6 +24,8 @@ interface Rendered {
   plan: ReturnType<typeof planJson>;
   status: WithWarningText<StatusReport>;
   inventory: ConnectionInventory;
+  /** The library always names a guest port. */
+  port: Extract<ResultOf<'port'>, { readonly hostPort: number }>;
 }
 
 type JsonOf<Name extends OperationName> = Name extends keyof Rendered

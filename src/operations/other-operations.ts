@@ -35,6 +35,8 @@ interface Results extends Record<Change, ChangeResult> {
   readonly 'image info': unknown;
   readonly 'image pull': readonly Result<{ readonly image: StoredImage }>[];
   readonly summary: Summary;
+  readonly groups: readonly { readonly name: string; readonly nodes: readonly string[] }[];
+  readonly 'group members': readonly string[] | null;
 }
 
 /** Each runs where the lab of its context is. */

@@ -3,10 +3,10 @@ import type { ManifestOptions } from '../core/manifest/loaded.ts';
 import { keepingLab } from '../lab/selection/selection.ts';
 import { failedOutcome, type FinalOutcome, success, type SuggestionContext } from '../ui/outcomes.ts';
 import { type OperationName, operations, type RequestOf, type ResultOf } from './call.ts';
-import type { Caller, View, ViewContext, Views } from './render.ts';
+import type { Caller, FailureView, FailureViews, View, ViewContext, Views } from './render.ts';
 import { completeRequest, type Family, specs } from './specs.ts';
 
-const families: Record<Family, () => Promise<{ readonly views: Views }>> = {
+const families: Record<Family, () => Promise<{ readonly views: Views; readonly failureViews?: FailureViews }>> = {
   access: () => import('./access/view.ts'),
   apply: () => import('./apply/view.ts'),
   copies: () => import('./copies/view.ts'),
@@ -31,10 +31,13 @@ export async function perform<Name extends OperationName>(
   const isPreview = specs[command].fields['dryRun']?.selects === 'preview' && Reflect.get(request, 'dryRun') === true;
   const name = (isPreview ? `${command} preview` : command) as Name;
   const result = await operations[name](request, caller);
-  return result.ok ? render(name, result.value, request, viewContext(command, caller)) : failedOutcome(result);
+  const context = viewContext(command, caller);
+  if (result.ok) return render(name, result.value, request, context);
+  const view: FailureView<Name> | undefined = (await families[specs[name].family]()).failureViews?.[name];
+  return view?.(failedOutcome(result), completeRequest(name, request as never), context) ?? failedOutcome(result);
 }
 
-export async function render<Name extends OperationName>(
+async function render<Name extends OperationName>(
   name: Name,
   result: ResultOf<Name>,
   request: RequestOf<NoInfer<Name>>,
@@ -46,8 +49,12 @@ export async function render<Name extends OperationName>(
   );
 }
 
-export function viewContext(command: OperationName, caller: Caller): ViewContext {
-  return { ...caller, command, ...suggestionContext(caller) };
+function viewContext(command: OperationName, caller: Caller): ViewContext {
+  const findNodeNames = async (): Promise<readonly string[]> => {
+    const names = await operations['node names']({}, caller);
+    return names.ok ? names.value : [];
+  };
+  return { ...caller, command, findNodeNames, ...suggestionContext(caller) };
 }
 
 export function suggestionContext(caller: Caller): SuggestionContext {

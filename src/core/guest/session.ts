@@ -53,12 +53,6 @@ export function forwardingArgv({ forwardAgent, local, remote, dynamic, forwardOn
   ];
 }
 
-/** Finds a relative socket path on the host side of a forward. ssh would resolve it in the lab's key directory. */
-export function findRelativeSocket({ local, remote }: Forwarding): string | undefined {
-  const hostEnds = [...local.map((each) => each.split(':')[0]), ...remote.map((each) => each.split(':').at(-1))];
-  return hostEnds.find((end) => end !== undefined && end.indexOf('/') > 0);
-}
-
 /** The options that let the guest connect to something outside it. */
 export function outwardOptions(forwarding: Forwarding | undefined, { agent }: SshConnection): readonly ('-A' | '-R')[] {
   const options: ('-A' | '-R')[] = [];

@@ -8,6 +8,12 @@ import { selectNode } from '../../lab/node-selection.ts';
 import type { VmTarget } from '../../ports/backend.ts';
 import type { ShellMode } from '../../ports/root-shell.ts';
 
+export interface ConsoleRequest {
+  readonly node: string;
+  /** Opens the root shell instead of the serial console. */
+  readonly root?: ShellMode;
+}
+
 const interruptedStatus = 130;
 const brokenPipeStatus = 141;
 
@@ -19,10 +25,7 @@ const detachMessages = {
 };
 
 /** Returns the command's exit status once the session has ended. */
-export async function attachConsole(
-  { node, root }: { readonly node: string; readonly root?: ShellMode },
-  caller: OperationContext,
-): Promise<Result<number>> {
+export async function attachConsole({ node, root }: ConsoleRequest, caller: OperationContext): Promise<Result<number>> {
   const context = readingStateOnce(caller);
   const selected = await selectNode({ name: node, command: 'console' }, context);
   if (!selected.ok) return selected;

@@ -30,7 +30,7 @@ const silenceMs = 10_000;
 /** Keeps the check of a failed session short when the guest has just shut down. */
 const checkTimeoutMs = 3_000;
 
-interface GuestCommand extends Pick<ExecOptions, 'env'> {
+export interface GuestCommand extends Pick<ExecOptions, 'env'> {
   /** Null selects the control node. */
   readonly node: string | null;
   readonly argv: readonly string[];
@@ -41,7 +41,7 @@ interface ExecRequest extends GuestCommand, ExecOptions {
   readonly inputBase64?: string;
 }
 
-interface SessionRequest extends GuestCommand {
+export interface SessionRequest extends GuestCommand {
   /** Only `ssh` allocates a terminal. */
   readonly command: 'ssh' | 'exec';
   readonly forwarding?: Forwarding;

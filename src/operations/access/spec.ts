@@ -1,6 +1,7 @@
 // The operations that connect the user, or the user's tools, to the nodes.
 import {
   clientChange,
+  clientQuery,
   cliOnly,
   defineOperation,
   flag,
@@ -27,6 +28,21 @@ const variables = {
   dotenv: cliOnly(list('file', 'Set the variables of a .env file; -e overrides them')),
 };
 
+const forwarding = {
+  forwardAgent: flag('Forward the SSH agent', { short: 'A' }),
+  local: list('forward', 'Forward a host port: [ADDRESS:]PORT:HOST:PORT', { short: 'L' }),
+  remoteForward: list('forward', 'Forward a guest port: [ADDRESS:]PORT:HOST:PORT', { short: 'R' }),
+  dynamic: list('port', 'Open a SOCKS proxy on the host: [ADDRESS:]PORT', { short: 'D' }),
+  forwardOnly: flag('Keep the forwards open without a shell', { short: 'N' }),
+};
+
+/** `values` has the variables that the caller has read from `-e` and `--dotenv`. */
+const readCommand = {
+  node: internal<string | null>(null),
+  command: internal<readonly string[]>([]),
+  values: internal<Variables | undefined>(undefined),
+};
+
 const ansible = {
   details:
     "Every argument after the command's name is Ansible's, so put --lab and Paddock's other options before the name. Hosts without a node are left out. Plays for localhost run only if vm_ansible.local_tasks lists them or you name that host, as in --limit all,localhost. Lookups run on this computer. With an inventory of real servers, local tasks are skipped and vaults are refused, unless vm_ansible allows them. --syntax-check and the --list options also work before up. The exit status is Ansible's, or 255 if Paddock cannot start it.",
@@ -43,6 +59,12 @@ export function readGuestPort(given: string | null, defaultProtocol: 'tcp' | 'ud
   return { guestPort: Number(digits), protocol: protocol === 'udp' ? 'udp' : 'tcp' } as const;
 }
 
+/** Finds a relative socket path on the host side of a forward. ssh would resolve it in the lab's key directory. */
+function findRelativeSocket(local: readonly string[], remote: readonly string[]): string | undefined {
+  const hostEnds = [...local.map((each) => each.split(':')[0]), ...remote.map((each) => each.split(':').at(-1))];
+  return hostEnds.find((end) => end !== undefined && end.indexOf('/') > 0);
+}
+
 export const accessSpecs = {
   ssh: defineOperation(session, {
     summary: 'Open a shell or run an interactive command on a node',
@@ -50,14 +72,14 @@ export const accessSpecs = {
       node: optionalNode('Node name, before -- (default: the control node)'),
       command: list('command', 'Quoted shell command, or a program and its arguments'),
     },
-    options: {
-      forwardAgent: flag('Forward the SSH agent', { short: 'A' }),
-      local: list('forward', 'Forward a host port: [ADDRESS:]PORT:HOST:PORT', { short: 'L' }),
-      remoteForward: list('forward', 'Forward a guest port: [ADDRESS:]PORT:HOST:PORT', { short: 'R' }),
-      dynamic: list('port', 'Open a SOCKS proxy on the host: [ADDRESS:]PORT', { short: 'D' }),
-      forwardOnly: flag('Keep the forwards open without a shell', { short: 'N' }),
-      ...variables,
-    },
+    options: { ...forwarding, ...variables },
+    rules: [
+      ({ forwardOnly, command }) => forwardOnly && command.length > 0 && 'ssh takes a command or -N, not both',
+      ({ local, remoteForward }) => {
+        const socket = findRelativeSocket(local, remoteForward);
+        return socket !== undefined && `cannot forward socket ${socket}; use an absolute path`;
+      },
+    ],
     ...guestCommand,
     examples: [
       'paddock ssh',
@@ -110,6 +132,10 @@ export const accessSpecs = {
       root: flag('Open a root shell that needs no SSH, sudo or password'),
       run: text('script', 'With --root, run this Bash script instead of the input'),
     },
+    rules: [
+      // Structured output has an error of its own, which takes precedence.
+      ({ run, root }, { format }) => run !== null && !root && format === undefined && '--run requires --root',
+    ],
     examples: ['paddock console meta', 'paddock console meta --root'],
   }),
   cp: defineOperation(session, {
@@ -208,7 +234,20 @@ export const accessSpecs = {
 
   session,
   git: session,
-  'check access': query,
+  'refuse structured session': query,
+  'resolve ssh': defineOperation(clientQuery, {
+    options: { ...readCommand, ...forwarding },
+    rules: [
+      ({ forwardOnly, values }) =>
+        forwardOnly && values !== undefined && '-N starts no shell, so it takes no variables',
+    ],
+  }),
+  'resolve exec': defineOperation(clientQuery, {
+    options: { ...readCommand, all: internal(false), parallel: guestParallel },
+  }),
+  'refuse missing command': clientQuery,
+  'explain command': clientQuery,
+  'describe ansible': clientQuery,
   'exec nodes': defineOperation(
     { ...session, runsOn: 'server', reportedAs: 'exec' },
     {
@@ -221,7 +260,6 @@ export const accessSpecs = {
     },
   ),
   'run ansible': { ...session, manifest: 'definitions', reportedAs: 'ansible-playbook' } as const,
-  forwards: defineOperation({ ...query, reportedAs: 'port' }, { options: { node: optionalNode('') } }),
   'ssh-config install': { ...clientChange, runsOn: 'both' } as const,
   'ssh-config remove': clientChange,
 

@@ -7,26 +7,58 @@ import { readMarker } from '../../lab/ansible/rehearsal.ts';
 import { type OperationContext, withPorts } from '../../lab/context.ts';
 import { selectOptionalNode } from '../../lab/node-selection.ts';
 import { inLab, plain } from '../implement.ts';
+import type { CallContext } from '../other-operations.ts';
 import type { InputOf } from '../specs.ts';
 import type { PlayedNodes, TargetQuery } from './ansible-targets.ts';
 import type { AnsibleRequest } from './ansible.ts';
+import type { FailedCommand, MissingCommand } from './command-advice.ts';
 import type { ConfigRequest } from './connections.ts';
-import { attachConsole } from './console.ts';
-import { serveGit } from './git.ts';
-import { findPort, listForwards, listOpenForwards } from './port.ts';
+import type { ConsoleRequest } from './console.ts';
+import type { GitRequest } from './git.ts';
+import { resolveExec, resolveSsh } from './guest-command.ts';
+import type { ForwardList, PortReport } from './port.ts';
 import { copy, exec, execInEach, runSession, withAccess, withGuest } from './sessions.ts';
 import { readGuestPort } from './spec.ts';
 
 // `exec` must not wait for the code of the other operations to load.
 const loadConnections = () => import('./connections.ts');
 const loadTargets = () => import('./ansible-targets.ts');
+const loadPort = () => import('./port.ts');
+const loadAdvice = () => import('./command-advice.ts');
+
+const { port: lookUpPort } = inLab({
+  port: async (ports, { node, guestPort, protocol, signal }): Promise<Result<ForwardList | PortReport>> =>
+    guestPort === null
+      ? (await loadPort()).listForwards(ports, { node, signal })
+      : (await loadPort()).findPort(ports, { node, signal }, readGuestPort(guestPort, protocol)),
+});
 
 export const work = {
+  /** A single operand is the guest port if it looks like one. */
+  port(request: InputOf<'port'>, context: CallContext) {
+    const isPortAlone = (request.guestPort ?? null) === null && /^\d+(?:\/|$)/u.test(request.node ?? '');
+    return lookUpPort(isPortAlone ? { guestPort: request.node } : request, context);
+  },
+  'refuse missing command': async (request: MissingCommand, context: CallContext) =>
+    (await loadAdvice()).refuseMissingCommand(request, context),
+  'explain command': async (request: FailedCommand, context: CallContext) =>
+    ok(await (await loadAdvice()).explainCommand(request, context)),
+  /** Answers `--help` and `--version` on this process's streams, without a lab. Null for any other arguments. */
+  async 'describe ansible'(
+    { program, args }: AnsibleRequest,
+    { env, cwd, signal }: OperationContext,
+  ): Promise<Result<number | null>> {
+    const question = args.find((word) => ['-h', '--help', '--version'].includes(word));
+    if (question === undefined) return ok(null);
+    const { describeAnsible } = await import('../../lab/adapters.ts');
+    return describeAnsible(program, question, { env, cwd: cwd ?? '/', signal });
+  },
   exec,
   session: runSession,
   cp: copy,
-  console: attachConsole,
-  git: serveGit,
+  console: async (request: ConsoleRequest, context: OperationContext) =>
+    (await import('./console.ts')).attachConsole(request, context),
+  git: async (request: GitRequest, context: OperationContext) => (await import('./git.ts')).serveGit(request, context),
   'run ansible': async (request: AnsibleRequest, context: OperationContext) =>
     (await import('./ansible.ts')).runLocally(request, context),
   'ssh-config install': async (request: ConfigRequest, context: OperationContext) =>
@@ -35,13 +67,12 @@ export const work = {
     (await loadConnections()).removeSshConfig(request, context),
   ...inLab({
     'exec nodes': execInEach,
-    port: (ports, { node, guestPort, protocol, signal }) =>
-      findPort(ports, { node, signal }, readGuestPort(guestPort, protocol)),
-    forwards: (ports, { node, signal }) => listForwards(ports, { node, signal }),
     /** Probes no VM, because a tunnel asks repeatedly. */
-    'open forwards': (ports, { scope }) => listOpenForwards(ports, scope),
+    'open forwards': async (ports, { scope }) => (await loadPort()).listOpenForwards(ports, scope),
   }),
   ...plain({
+    'resolve ssh': (request) => Promise.resolve(ok(resolveSsh(request))),
+    'resolve exec': resolveExec,
     /** Only a remote lab has a tunnel. */
     tunnel(_request, context): Promise<Result<null>> {
       const problem =
@@ -64,13 +95,17 @@ export const work = {
     overview: (_request, context) =>
       withAccess({ node: null, command: 'proxy' }, context, async (access) => ok(await access.overview())),
   }),
-  /** Fails as `ssh` or `console` would if the node is unavailable, but does not connect. */
-  async 'check access'({ node, command }: NodeQuery, context: OperationContext): Promise<Result<null>> {
+  /** The error for `ssh` or `console` with `--json` or `--yaml`. A problem with the node takes precedence. */
+  async 'refuse structured session'({ node, command }: NodeQuery, context: OperationContext): Promise<Result<null>> {
     const selected = await selectOptionalNode(node, command, context);
     if (!selected.ok) return selected;
     const query = { node: selected.value, command, signal: context.signal };
     const found = await withPorts<unknown>(context, (ports) => (command === 'ssh' ? findGuest : findVm)(ports, query));
-    return found.ok ? ok(null) : found;
+    if (!found.ok) return found;
+    const alternative = command === 'ssh' ? 'exec NODE COMMAND' : 'logs NODE';
+    return usageError(
+      `${command} is interactive and does not support --json or --yaml; use ${alternative} with --json`,
+    );
   },
   'find guest': (query: NodeQuery, context: OperationContext) =>
     withGuest(query, context, (_access, guest) => Promise.resolve(ok(guest))),

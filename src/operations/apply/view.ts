@@ -7,6 +7,9 @@ import { type ChangeViewContext, findingsExit, previewView, type ViewContext, ty
 import type { Applied } from './apply.ts';
 import type { Planned } from './work.ts';
 
+// `plan` must not wait for this code to load.
+const loadProvisionView = () => import('./provision-view.ts');
+
 export const views: Views = {
   validate({ desired, source, missingImages }, _request, { verbose }) {
     const json = validateJson(desired, source, missingImages);
@@ -22,7 +25,12 @@ export const views: Views = {
     return exitCode && !isUpToDate ? { ...outcome, exit: findingsExit } : outcome;
   },
   up: creationView,
-  provision: appliedView,
+  async provision(applied, request, context) {
+    const { shownRequest, withResumeAdvice } = await loadProvisionView();
+    const outcome = await appliedView(applied, shownRequest(request, context), context);
+    return withResumeAdvice(outcome, applied.report, request, context);
+  },
+  'provision --script': async (report, _request, context) => (await loadProvisionView()).scriptOutcome(report, context),
   reload: appliedView,
   resize: appliedView,
   recreate: creationView,

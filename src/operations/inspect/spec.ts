@@ -159,7 +159,7 @@ export const inspectSpecs = {
   }),
   'network log': defineOperation(query, { options: { nodes, ...log, lines: internal(maxLogLines) } }),
   summary: query,
-  'group members': query,
+  'group members': defineOperation(query, { options: { name: internal('') } }),
   'node names': query,
   'manifest path': query,
 };

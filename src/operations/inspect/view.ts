@@ -30,6 +30,7 @@ export const views: Views = {
       ? { ...outcome, exit: findingsExit }
       : outcome;
   },
+  logs: async (read, _request, { color }) => success((await import('./log-view.ts')).logOutput(read, color)),
   groups(groups) {
     const lines = groups.map(({ name, nodes }) => `${oneLine(name)}: ${nodes.join(' ')}`);
     return success({ json: { groups }, text: lines.length === 0 ? 'the lab has no nodes' : lines.join('\n') });

@@ -17,14 +17,18 @@ const guestPatienceMs = 2000;
 const loadLogs = () => import('./logs.ts');
 const loadHistory = () => import('../../engine/inspect/history.ts');
 
+const logReaders = inLab({
+  'event log': async (...call) => (await loadLogs()).readEventLog(...call),
+  'node log': async (...call) => (await loadLogs()).readNodeLog(...call),
+  'network log': async (...call) => (await loadLogs()).readNetworkLog(...call),
+});
+
 export const work = {
+  ...logReaders,
   ...inLab({
     status: (ports, { scope, check, signal }) => status(ports, { scope, signal, ...(check && { check: { signal } }) }),
     summary: (ports, _request, { listing = {} }) => summarize(ports, listing),
     changes: async (ports, request) => (await import('./changes.ts')).findChanges(ports, request),
-    'event log': async (...call) => (await loadLogs()).readEventLog(...call),
-    'node log': async (...call) => (await loadLogs()).readNodeLog(...call),
-    'network log': async (...call) => (await loadLogs()).readNetworkLog(...call),
     recover: async (ports, request) => (await import('./recover.ts')).recover(ports, request),
     /** `failures` describes the VMs and disks that are still missing from the state. */
     async adopt(ports, request) {
@@ -36,6 +40,14 @@ export const work = {
     },
   }),
   ...plain({
+    async logs({ node, source, lines, follow }, context) {
+      const request = { node, lines: lines ?? undefined, follow };
+      if (source === 'events') return withSource(source, await logReaders['event log'](request, context));
+      if (source !== 'network')
+        return withSource(source, await logReaders['node log']({ ...request, source }, context));
+      const nodes = node === null ? null : [node];
+      return withSource(source, await logReaders['network log']({ ...request, nodes }, context));
+    },
     async history(_request, context) {
       const ports = context.readOnlyPorts();
       return ports.ok ? (await loadHistory()).history(ports.value) : ports;
@@ -47,9 +59,16 @@ export const work = {
     groups: (_request, context) => listGroups(context),
     'node names': (_request, context) => listNodeNames(context),
     'manifest path': (_request, context) => findManifestPath(context),
+    'group members': groupMembers,
   }),
-  'group members': groupMembers,
 };
+
+function withSource<Source extends string, Log>(
+  source: Source,
+  log: Result<Log>,
+): Result<{ readonly source: Source; readonly log: Log }> {
+  return log.ok ? ok({ source, log: log.value }) : log;
+}
 
 /** What `list` shows of a lab. */
 async function summarize(ports: LabPorts, listing: NonNullable<OperationContext['listing']>): Promise<Result<Summary>> {

@@ -1,6 +1,6 @@
 // Real Ansible fails, and then resumes with the arguments that Paddock suggests.
 import { describe, expect, test } from 'vitest';
-import { adviseOnResuming } from '../../../../src/cli/playbook-advice.ts';
+import { adviseOnResuming } from '../../../../src/ui/playbook-advice.ts';
 import { resumeArguments } from '../../../../src/core/ansible/playbook-arguments.ts';
 import { isRelease } from '../../../setup/sampling.ts';
 import { releaseTest } from '../../../setup/tiers.ts';

@@ -1,11 +1,11 @@
 // Suggests the commands that run a converted project's playbook, and the command that resumes a failed run.
-import type { PlaybookRun } from '../convert/inventory/playbooks.ts';
 import { hiddenValues, resumeArguments } from '../core/ansible/playbook-arguments.ts';
 import type { NoResumeReason, PlaybookReport } from '../core/ansible/playbook-report.ts';
 import { shellQuote } from '../core/base/text.ts';
 import type { CommandFormatter, NextCommand } from '../core/errors/classes.ts';
-import { formatCommand } from '../ui/errors.ts';
-import type { Invocation } from './command.ts';
+import { formatCommand, type InvocationOptions } from './errors.ts';
+
+type Variables = Readonly<Record<string, string | undefined>>;
 
 const resumeRemark =
   'After a fix, you can resume at the failed task. Registered values of earlier tasks are then lost.';
@@ -27,7 +27,11 @@ const obstacles: Readonly<Record<NoResumeReason, string>> = {
 
 /** Before `up`, the Ansible commands find the manifest only under a usual name. */
 export function firstCommands(
-  { env, installs, args }: PlaybookRun,
+  {
+    env,
+    installs,
+    args,
+  }: { readonly env: Variables; readonly installs: readonly (readonly string[])[]; readonly args: readonly string[] },
   hasUsualName: boolean,
   run: CommandFormatter,
 ): readonly string[] {
@@ -42,7 +46,7 @@ export function firstCommands(
 
 /** `command` is the part of the failed command before Ansible's arguments. */
 export function adviseOnResuming(
-  { env, commandOptions }: Pick<Invocation, 'env' | 'commandOptions'>,
+  { env, commandOptions }: { readonly env: Variables; readonly commandOptions: InvocationOptions },
   command: NextCommand,
   args: readonly string[],
   { resumeAt, lostHandlers }: { readonly resumeAt: string; readonly lostHandlers?: PlaybookReport['lostHandlers'] },
@@ -62,7 +66,7 @@ export function explainNoResume(reason: NoResumeReason): string {
 }
 
 /** The variables that select the lab and the project's files. The user may have set them for one command only. */
-function assignments(env: Invocation['env']): string {
+function assignments(env: Variables): string {
   return ['PADDOCK_HOME', 'ANSIBLE_CONFIG', 'ANSIBLE_INVENTORY', 'ANSIBLE_ROLES_PATH']
     .map((name) => (env[name] ? `${name}=${shellQuote([env[name]])} ` : ''))
     .join('');
