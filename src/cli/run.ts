@@ -17,6 +17,7 @@ import { finishCall } from '../operations/finish-call.ts';
 import { describeException, openContext } from '../operations/open-context.ts';
 import { suggestionContext } from '../operations/perform.ts';
 import { type CallName, readsManifest, specs } from '../operations/specs.ts';
+import { formatCommand } from '../ui/errors.ts';
 import { escapeForTerminal } from '../ui/format.ts';
 import { failedOutcome, failureOptions, type Output, success, withLabDetails } from '../ui/outcomes.ts';
 import { eventLine } from '../ui/progress.ts';
@@ -362,6 +363,7 @@ function createInvocation(
     commandOptions,
     color,
     verbose: global.verbose,
+    formatCommand: (next) => formatCommand(next, commandOptions),
     labOptions: { lab: global.lab ?? null, remote: global.remote ?? null },
     newFiles: createNewFiles,
     ...(attempt.isRemedy && { isRemedy: true }),

@@ -1,4 +1,5 @@
 // The context of an operation: everything that it needs and that cannot be part of a request.
+import type { CommandFormatter } from '../core/errors/classes.ts';
 import { type Failure, ok, type Result } from '../core/errors/result.ts';
 import type { RecordedEvent } from '../core/state/model.ts';
 import type { GuestAccess, NodeOutput, SshConfigPorts } from '../engine/guests/guest-access.ts';
@@ -12,6 +13,8 @@ export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'sig
   readonly environment: Environment;
   /** The values of `--lab` and `--remote`, for an operation that makes its own selection. Only a command line has them. */
   readonly labOptions?: { readonly lab: string | null; readonly remote: string | null };
+  /** Adds the user's options to a command that a question suggests. */
+  readonly formatCommand?: CommandFormatter;
   readonly readOnlyPorts: () => Result<ReadOnlyPorts>;
   readonly sshConfigPorts: () => Result<SshConfigPorts>;
   readonly ports: () => Promise<Result<LabPorts>>;

@@ -24,7 +24,6 @@ const families = {
 
 type Work = Joined<Awaited<ReturnType<(typeof families)[Family]>>['work']>;
 
-/** The commands that change the lab registry or the host's network are no operations. */
 export type OperationName = keyof Work;
 export type RequestOf<Name extends OperationName> = Parameters<Work[Name]>[0] & object;
 export type ResultOf<Name extends OperationName> = ValueOf<Work[Name]>;

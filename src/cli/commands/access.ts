@@ -10,7 +10,6 @@ import { runConsole, runExec, runSsh } from '../sessions.ts';
 // `exec` must not wait for the code of the other commands to load.
 const loadView = () => import('../../operations/access/view.ts');
 const loadAnsible = () => import('../ansible.ts');
-const loadHostChange = () => import('../host-change.ts');
 
 export const commands: HandWritten = {
   ssh: runSsh,
@@ -35,15 +34,6 @@ export const commands: HandWritten = {
       operations.proxy(request, { ...invocation, onListening: (proxy) => print(proxyOutput(proxy)) }),
     );
   },
-  async 'ssh-config'({ install, remove, config }, invocation) {
-    if (!install && !remove) return perform('ssh-config', {}, invocation);
-    const { installConfig, removeConfig } = await import('../ssh-config.ts');
-    return (install ? installConfig : removeConfig)(config, invocation);
-  },
-  'hosts install': async (request, invocation) =>
-    (await loadHostChange()).changeHost('hosts install', request, invocation),
-  'hosts uninstall': async (request, invocation) =>
-    (await loadHostChange()).changeHost('hosts uninstall', request, invocation),
 };
 
 /** Prints what the operation reports, until Ctrl-C ends it. */

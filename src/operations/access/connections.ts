@@ -20,12 +20,11 @@ import { userSshConfig } from '../../lab/user-ssh-config.ts';
 import type { Layout } from '../../ports/state.ts';
 import type { InputOf, OptionsOf } from '../specs.ts';
 
-export interface ConfigRequest {
-  /** The absolute path of the file to edit. */
-  readonly config: string;
-}
-
 interface Installation extends Pick<LabSshConfig, 'hosts'> {
+  /** The absolute path of the edited file. */
+  readonly config: string;
+  /** The file that ssh reads, if the user has named no file and ssh does not read the default one. */
+  readonly accountConfig: string | null;
   readonly leftOut: readonly string[];
   readonly fragment: string;
   /** If this failed, the fragment exists and the user can include it manually. */
@@ -52,7 +51,7 @@ export async function listSshHosts(context: OperationContext): Promise<Result<re
 
 /** `read` renders the configuration. */
 export async function installSshConfig(
-  { config }: ConfigRequest,
+  request: InputOf<'ssh-config install'>,
   context: OperationContext,
   read = () => renderConfig(context, 'install'),
 ): Promise<Result<Installation>> {
@@ -61,22 +60,33 @@ export async function installSshConfig(
   const lab = await read();
   if (!lab.ok) return lab;
   const { sshConfig } = ports.value;
+  const user = userSshConfig(context.env);
+  const config = request.config ?? user.path;
   await sshConfig.updateIncludeAfterMove(config);
-  const written = await sshConfig.write(lab.value.text, userSshConfig(context.env).path, config);
+  const written = await sshConfig.write(lab.value.text, user.path, config);
   if (!written.ok) return written;
   const included = await sshConfig.include(config);
-  return ok({ hosts: lab.value.hosts, leftOut: written.value, fragment: sshConfig.fragment, included });
+  const accountConfig = typeof request.config === 'string' ? null : user.accountConfig;
+  return ok({
+    config,
+    accountConfig,
+    hosts: lab.value.hosts,
+    leftOut: written.value,
+    fragment: sshConfig.fragment,
+    included,
+  });
 }
 
 export async function removeSshConfig(
-  { config }: ConfigRequest,
+  request: OptionsOf<'ssh-config remove'>,
   context: OperationContext,
-): Promise<Result<{ readonly fragment: string; readonly outcome: string }>> {
+): Promise<Result<Readonly<Record<'config' | 'fragment' | 'outcome', string>>>> {
   const ports = context.sshConfigPorts();
   if (!ports.ok) return ports;
   const { sshConfig } = ports.value;
+  const config = request.config ?? userSshConfig(context.env).path;
   const excluded = await sshConfig.exclude(config);
-  return excluded.ok ? ok({ fragment: sshConfig.fragment, outcome: excluded.value }) : excluded;
+  return excluded.ok ? ok({ config, fragment: sshConfig.fragment, outcome: excluded.value }) : excluded;
 }
 
 export async function listHosts(

@@ -51,6 +51,9 @@ const ansible = {
   failureExit: 255,
 } as const;
 
+const config = text('path', 'File to edit (default: ~/.ssh/config)', { isPath: true });
+const configChange = { ...clientChange, updatesRegistry: false } as const;
+
 const hostsFile = manifestFile('Manifest to read vm_hosts from (default: the last applied manifest)');
 
 /** Reads `PORT`, `PORT/tcp` or `PORT/udp`. Text that is no port gives NaN. */
@@ -197,14 +200,14 @@ export const accessSpecs = {
   'ssh-config': defineOperation(sharedQuery, {
     summary: 'Print or install an OpenSSH configuration for the lab',
     options: {
-      install: flag('Add NODE.LAB names to ~/.ssh/config and keep them up to date'),
-      remove: flag('Remove the Include line'),
-      config: text('path', 'File to edit (default: ~/.ssh/config)', { isPath: true }),
+      install: flag('Add NODE.LAB names to ~/.ssh/config and keep them up to date', { selects: 'ssh-config install' }),
+      remove: flag('Remove the Include line', { selects: 'ssh-config remove' }),
+      config,
     },
     rules: [
       ({ install, remove }) => install && remove && '--install cannot be used with --remove',
-      ({ install, remove, config }) =>
-        config !== null && !install && !remove && '--config requires --install or --remove',
+      ({ install, remove, config: path }) =>
+        path !== null && !install && !remove && '--config requires --install or --remove',
     ],
     examples: ['paddock ssh-config', 'paddock ssh-config --install'],
   }),
@@ -260,8 +263,8 @@ export const accessSpecs = {
     },
   ),
   'run ansible': { ...session, manifest: 'definitions', reportedAs: 'ansible-playbook' } as const,
-  'ssh-config install': { ...clientChange, runsOn: 'both' } as const,
-  'ssh-config remove': clientChange,
+  'ssh-config install': defineOperation({ ...configChange, runsOn: 'both' }, { options: { config } }),
+  'ssh-config remove': defineOperation(configChange, { options: { config } }),
 
   // The parts of a remote command that run on the server.
   'find guest': query,

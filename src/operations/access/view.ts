@@ -2,8 +2,10 @@ import { hostsLines, sshErrorStatus } from '../../core/guest/ssh.ts';
 import { managementAddress } from '../../core/spec/spec.ts';
 import type { OpenTunnel } from '../../lab/context.ts';
 import { type Output, success } from '../../ui/outcomes.ts';
-import { type Views, withText } from '../render.ts';
+import { hostChangeView, keepingLabName } from '../host-change-view.ts';
+import { type FailureViews, type Views, withText } from '../render.ts';
 import type { ForwardList } from './port.ts';
+import { installView, removeView } from './ssh-config-view.ts';
 
 export const views: Views = {
   exec: (result) => ({ kind: 'result', exit: result.exitStatus, json: result, text: '' }),
@@ -21,9 +23,15 @@ export const views: Views = {
       text: text.replace(/\n$/, ''),
       verbatim: true,
     }),
+  'ssh-config install': installView,
+  'ssh-config remove': removeView,
   inventory: async (report) => success((await import('./inventory-view.ts')).inventoryOutput(report)),
   hosts: (hosts) => success({ json: { hosts }, text: hostsLines(hosts).join('\n'), verbatim: true }),
+  'hosts install': hostChangeView,
+  'hosts uninstall': hostChangeView,
 };
+
+export const failureViews: FailureViews = { 'hosts install': keepingLabName, 'hosts uninstall': keepingLabName };
 
 export function tunnelOutput(tunnel: OpenTunnel): Output {
   return { json: tunnel, text: `${tunnel.node}: ${tunnel.guestPort}/tcp -> 127.0.0.1:${tunnel.localPort}` };

@@ -12,7 +12,6 @@ import type { InputOf } from '../specs.ts';
 import type { PlayedNodes, TargetQuery } from './ansible-targets.ts';
 import type { AnsibleRequest } from './ansible.ts';
 import type { FailedCommand, MissingCommand } from './command-advice.ts';
-import type { ConfigRequest } from './connections.ts';
 import type { ConsoleRequest } from './console.ts';
 import type { GitRequest } from './git.ts';
 import { resolveExec, resolveSsh } from './guest-command.ts';
@@ -22,6 +21,7 @@ import { readGuestPort } from './spec.ts';
 
 // `exec` must not wait for the code of the other operations to load.
 const loadConnections = () => import('./connections.ts');
+const loadHostsFile = () => Promise.all([import('../../lab/host-change.ts'), import('./hosts-file.ts')]);
 const loadTargets = () => import('./ansible-targets.ts');
 const loadPort = () => import('./port.ts');
 const loadAdvice = () => import('./command-advice.ts');
@@ -61,10 +61,6 @@ export const work = {
   git: async (request: GitRequest, context: OperationContext) => (await import('./git.ts')).serveGit(request, context),
   'run ansible': async (request: AnsibleRequest, context: OperationContext) =>
     (await import('./ansible.ts')).runLocally(request, context),
-  'ssh-config install': async (request: ConfigRequest, context: OperationContext) =>
-    (await loadConnections()).installSshConfig(request, context),
-  'ssh-config remove': async (request: ConfigRequest, context: OperationContext) =>
-    (await loadConnections()).removeSshConfig(request, context),
   ...inLab({
     'exec nodes': execInEach,
     /** Probes no VM, because a tunnel asks repeatedly. */
@@ -89,8 +85,18 @@ export const work = {
       return served.ok ? ok(null) : served;
     },
     'ssh-config': async (_request, context) => (await loadConnections()).renderConfig(context, 'print'),
+    'ssh-config install': async (request, context) => (await loadConnections()).installSshConfig(request, context),
+    'ssh-config remove': async (request, context) => (await loadConnections()).removeSshConfig(request, context),
     inventory: async (request, context) => (await loadConnections()).readInventory(request, context),
     hosts: async (request, context) => (await loadConnections()).listHosts(request, context),
+    'hosts install': async (request, context) => {
+      const [{ changeHost }, { planHostsInstall: plan }] = await loadHostsFile();
+      return changeHost({ command: 'hosts install', plan }, request, context);
+    },
+    'hosts uninstall': async (request, context) => {
+      const [{ changeHost }, { planHostsUninstall: plan }] = await loadHostsFile();
+      return changeHost({ command: 'hosts uninstall', plan }, request, context);
+    },
     'ssh hosts': async (_request, context) => (await loadConnections()).listSshHosts(context),
     overview: (_request, context) =>
       withAccess({ node: null, command: 'proxy' }, context, async (access) => ok(await access.overview())),

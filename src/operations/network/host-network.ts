@@ -1,7 +1,6 @@
-// Plans changes to the host's devices and hosts file for a lab, and reports the network's status. Planning changes nothing.
+// Plans changes to the host's devices for a lab, and reports the network's status. Planning changes nothing.
 import { shellQuote } from '../../core/base/text.ts';
 import { fail, type Failed, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
-import { qualifiedName } from '../../core/guest/ssh.ts';
 import type { ManifestLocation } from '../../core/manifest/loaded.ts';
 import {
   checkBridge,
@@ -15,32 +14,16 @@ import {
   tapState,
 } from '../../core/network/bridge.ts';
 import { ownedHostDevices, planHostDevice, planHostDeviceRemoval } from '../../core/network/host-link.ts';
-import { editHostsBlock, type HostsEntry, hostsFile } from '../../core/network/hosts-block.ts';
 import { networkMembers } from '../../core/network/networks.ts';
 import { allInstances } from '../../core/state/queries.ts';
-import { type Warning, warning } from '../../core/warnings/catalog.ts';
-import { labHosts } from '../../engine/guests/guests.ts';
+import { warning } from '../../core/warnings/catalog.ts';
 import { checkTransport, inspectNetwork } from '../../engine/inspect/network.ts';
 import { status } from '../../engine/inspect/status.ts';
 import { setHostLink } from '../../engine/network/host-link.ts';
-import { requireConfirmation } from '../../engine/runtime/confirmation.ts';
 import { failWithoutLab, verifyState } from '../../engine/runtime/mutation.ts';
-import { readHostsFile, rewriteScript } from '../../lab/adapters.ts';
-import { readRehearsal } from '../../lab/ansible/rehearsal.ts';
-import { directories } from '../../lab/compose.ts';
 import type { LabPorts } from '../../lab/environment.ts';
-import { loadManifestOrApplied, readExtraHosts, readServerNames } from '../../lab/manifest.ts';
-import type { Confirmation } from '../../ports/host.ts';
-
-interface HostChange {
-  /** The commands or changed lines to show to the user. */
-  readonly plan: readonly string[];
-  /** The script to run as root. Null if nothing needs root. */
-  readonly script: string | null;
-  /** The change to the lab that follows the script. */
-  readonly finish?: (signal: AbortSignal) => Promise<Result<void>>;
-  readonly warnings: readonly Warning[];
-}
+import type { HostChange } from '../../lab/host-change.ts';
+import { loadManifestOrApplied } from '../../lab/manifest.ts';
 
 type BridgedNode = Pick<NodeLink, 'name' | 'address'>;
 
@@ -161,57 +144,6 @@ async function bridgeStatus(
   };
 }
 
-export async function planHostsInstall(ports: LabPorts, location: ManifestLocation): Promise<Result<HostChange>> {
-  const state = await ports.store.read();
-  if (!state.ok) return state;
-  const lab = state.value?.lab ?? null;
-  if (lab === null) return failWithoutLab(ports, 'hosts install');
-  const extra = await readExtraHosts(ports, location);
-  if (!extra.ok) return extra;
-  const servers = await readServerNames(ports, location);
-  if (!servers.ok) return servers;
-  const rehearsal = await readRehearsal(ports, location.cwd);
-  if (!rehearsal.ok) return rehearsal;
-  const nodes = labHosts(state.value);
-  const hosts =
-    rehearsal.value === null
-      ? [...nodes, ...extra.value]
-      : nodes.map(({ name, address }) => ({ name: qualifiedName(name, ports.layout.name), address, aliases: [] }));
-  const change = await planHostsBlock(
-    ports,
-    hosts.map(({ name, address, aliases }) => ({ address, names: [name, ...aliases] })),
-    servers.value,
-  );
-  if (!change.ok || lab.runtime.network === 'bridge' || lab.hostLink === true) return change;
-  return ok({ ...change.value, warnings: [...change.value.warnings, warning('addresses_not_bridged', {})] });
-}
-
-export function planHostsUninstall(ports: LabPorts): Promise<Result<HostChange>> {
-  return planHostsBlock(ports, [], []);
-}
-
-async function planHostsBlock(
-  { layout }: LabPorts,
-  entries: readonly HostsEntry[],
-  serverNames: readonly string[],
-): Promise<Result<HostChange>> {
-  const current = await readHostsFile(hostsFile);
-  if (!current.ok) return current;
-  const edit = editHostsBlock(current.value, directories.realPath(layout.home), entries);
-  if (!edit.ok) return edit;
-  const { text, added, removed, conflicts } = edit.value;
-  const warnings = conflicts.map(({ name, address }) => warning('host_name_taken', { name, address, file: hostsFile }));
-  const names = entries
-    .flatMap((entry) => entry.names)
-    .filter((name) => serverNames.includes(name) && !conflicts.some((conflict) => conflict.name === name));
-  if (names.length > 0) warnings.push(warning('server_names_redirected', { names }));
-  return ok({
-    plan: [...removed.map((line) => `- ${line}`), ...added.map((line) => `+ ${line}`)],
-    script: text === current.value ? null : rewriteScript(hostsFile, { from: current.value, to: text }),
-    warnings,
-  });
-}
-
 /** Combines the existing nodes, which `start` needs, with the manifest's nodes, which `up` and `recreate` need. */
 async function bridgedNodes(
   ports: LabPorts,
@@ -233,10 +165,10 @@ async function bridgedNodes(
 
 function toChange(commands: readonly (readonly string[])[]): HostChange {
   const plan = commands.map(shellQuote);
-  return { plan, script: plan.length === 0 ? null : plan.join('\n'), warnings: [] };
-}
-
-/** Fails unless the user approves a planned change. */
-export function confirmHostChange(ports: LabPorts, question: Omit<Confirmation, 'expected'>): Promise<Result<void>> {
-  return requireConfirmation(ports, { ...question, expected: 'yes' });
+  return {
+    heading: 'commands to run as root:',
+    plan,
+    script: plan.length === 0 ? null : plan.join('\n'),
+    warnings: [],
+  };
 }

@@ -1,7 +1,8 @@
 import { faultLines, networkStatusOutput } from '../../ui/network.ts';
 import { success } from '../../ui/outcomes.ts';
 import type { ResultOf } from '../call.ts';
-import { type Views, withText } from '../render.ts';
+import { hostChangeView, keepingLabName } from '../host-change-view.ts';
+import { type FailureViews, type Views, withText } from '../render.ts';
 import { isStdout } from './spec.ts';
 
 const faultsView = withText(({ faults }: ResultOf<'network heal'>) =>
@@ -10,6 +11,10 @@ const faultsView = withText(({ faults }: ResultOf<'network heal'>) =>
 
 export const views: Views = {
   'network status': (status, _request, { commandOptions }) => success(networkStatusOutput(status, commandOptions)),
+  'network connect': hostChangeView,
+  'network disconnect': hostChangeView,
+  'network install': hostChangeView,
+  'network uninstall': hostChangeView,
   'network partition': faultsView,
   'network delay': faultsView,
   'network heal': faultsView,
@@ -19,4 +24,11 @@ export const views: Views = {
     const summary = `${frames} ${frames === 1 ? 'frame' : 'frames'} captured, ${dropped} dropped${cause}`;
     return success({ json: { file, ...captured }, text: isStdout(file) ? summary : `${String(file)}: ${summary}` });
   },
+};
+
+export const failureViews: FailureViews = {
+  'network connect': keepingLabName,
+  'network disconnect': keepingLabName,
+  'network install': keepingLabName,
+  'network uninstall': keepingLabName,
 };

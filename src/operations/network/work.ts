@@ -1,13 +1,14 @@
 import { changeFaults } from '../../engine/network/faults.ts';
 import { withPorts } from '../../lab/context.ts';
+import { changeHost } from '../../lab/host-change.ts';
 import { groupMembers, selectNodes, selectOptionalNode } from '../../lab/node-selection.ts';
+import { openAsOwner } from '../../lab/owner.ts';
 import { inLab, plain } from '../implement.ts';
 import { capture } from './capture.ts';
-import { networkStatus } from './host-network.ts';
+import { networkStatus, planBridgeInstall, planBridgeUninstall, planConnect, planDisconnect } from './host-network.ts';
 
 export const work = {
   ...inLab({
-    'network status': (ports, { file }, { cwd }) => networkStatus(ports, { file, cwd }),
     async 'network partition'(ports, { scope, signal, ...request }, context) {
       const names = request.from.flatMap((each) => each.split(','));
       const from = await selectNodes({ nodes: names.length === 0 ? null : names }, context);
@@ -23,6 +24,22 @@ export const work = {
       changeFaults(ports, { kind: 'heal', nodes: scope, network }, signal),
   }),
   ...plain({
+    async 'network status'({ file, user }, context) {
+      const location = { file, cwd: context.cwd };
+      // A server acts for the account of its client.
+      if (context.labOptions === undefined) return withPorts(context, (ports) => networkStatus(ports, location));
+      const opened = await openAsOwner({ command: 'network status', file, user }, context);
+      return opened.ok ? networkStatus(opened.value.ports, location) : opened;
+    },
+    'network connect': (request, context) =>
+      changeHost({ command: 'network connect', plan: planConnect }, request, context),
+    'network disconnect': (request, context) =>
+      changeHost({ command: 'network disconnect', plan: planDisconnect }, request, context),
+    'network install': (request, context) =>
+      changeHost({ command: 'network install', plan: planBridgeInstall }, request, context),
+    // A node may start during the prompt.
+    'network uninstall': (request, context) =>
+      changeHost({ command: 'network uninstall', plan: planBridgeUninstall, rechecks: true }, request, context),
     /** Writes the pcap stream to `context.onCapture`. It may take the lock, so it reads the state afresh. */
     async 'network capture'(request, context) {
       const node = await selectOptionalNode(request.node, 'network capture', context);

@@ -6,7 +6,6 @@ import type { Environment } from '../../lab/environment.ts';
 import { removeKeys, retireConnection } from '../../lab/remote/adapters.ts';
 import { connectTo } from '../../lab/remote/connection.ts';
 import { recordRemoval, recordUse, type RemoteLab, requireOwnName, requireSameLab } from '../../lab/remote/lab.ts';
-import { userSshConfig } from '../../lab/user-ssh-config.ts';
 import type { EventSink } from '../../ports/host.ts';
 import { installSshConfig } from '../access/connections.ts';
 import { localOperations, type OperationName, type RequestOf, type ResultOf } from '../call.ts';
@@ -124,7 +123,7 @@ async function finish(lab: RemoteLab, command: string, context: OperationContext
   const exists = command === 'purge' ? await lab.connection.askOpen('labExists', current.record.name) : ok(true);
   if (!exists.ok || exists.value) return refreshSshConfig(current, context);
   const results = [
-    await localOperations['ssh-config remove']({ config: userSshConfig(context.env).path }, context),
+    await localOperations['ssh-config remove']({}, context),
     await removeKeys(lab.selected.home),
     await recordRemoval(current),
   ];

@@ -1,9 +1,10 @@
 // Without a terminal, a command that asks for confirmation suggests the same request with `--yes`.
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import * as hostsFile from '../../../src/operations/access/hosts-file.ts';
 import * as hostNetwork from '../../../src/operations/network/host-network.ts';
 import * as calls from '../../../src/operations/finish-call.ts';
 import * as contexts from '../../../src/operations/open-context.ts';
-import * as owners from '../../../src/operations/network/lab-owner.ts';
+import * as owners from '../../../src/lab/owner.ts';
 import { commands } from '../../../src/cli/command-table.ts';
 import { parseCommandLine } from '../../../src/cli/parse.ts';
 import { ok } from '../../../src/core/errors/result.ts';
@@ -24,11 +25,11 @@ interface Form {
   readonly prepare?: (cli: ModelCli) => ModelCli | undefined;
 }
 
-const hostChange = (planner: string): Form[] => [
+const hostChange = (planners: object, planner: string): Form[] => [
   {
     args: '',
     prepare({ ports }) {
-      vi.spyOn(hostNetwork, planner).mockResolvedValue(ok({ plan: ['true'], script: 'true', warnings: [] }));
+      vi.spyOn(planners, planner).mockResolvedValue(ok({ plan: ['true'], script: 'true', warnings: [] }));
       const opened = { lab: { name: null, home: '/lab' }, ports: withoutTerminal(ports), shell: null };
       vi.spyOn(owners, 'openAsOwner').mockResolvedValue(ok(opened));
     },
@@ -61,12 +62,12 @@ const forms: Record<string, readonly Form[]> = {
       },
     },
   ],
-  'hosts install': hostChange('planHostsInstall'),
-  'hosts uninstall': hostChange('planHostsUninstall'),
-  'network connect': hostChange('planConnect'),
-  'network disconnect': hostChange('planDisconnect'),
-  'network install': hostChange('planBridgeInstall'),
-  'network uninstall': hostChange('planBridgeUninstall'),
+  'hosts install': hostChange(hostsFile, 'planHostsInstall'),
+  'hosts uninstall': hostChange(hostsFile, 'planHostsUninstall'),
+  'network connect': hostChange(hostNetwork, 'planConnect'),
+  'network disconnect': hostChange(hostNetwork, 'planDisconnect'),
+  'network install': hostChange(hostNetwork, 'planBridgeInstall'),
+  'network uninstall': hostChange(hostNetwork, 'planBridgeUninstall'),
 };
 
 /** `HASH` stands for the hash of the command's plan. */
@@ -139,7 +140,8 @@ async function runWithoutTerminal(name: string, form: Form, option: string) {
     line = line.replace('HASH', planHash);
   }
   const cli = form.prepare?.(saved) ?? saved;
-  vi.spyOn(contexts, 'openContext').mockReturnValue(contextOf({ ...cli, ports: withoutTerminal(cli.ports) }));
+  const context = contextOf({ ...cli, ports: withoutTerminal(cli.ports) });
+  vi.spyOn(contexts, 'openContext').mockImplementation((_choice, environment) => ({ ...context, environment }));
   vi.spyOn(calls, 'finishCall').mockResolvedValue([]);
   const { stdout } = await runInProcess(['--json', ...wordsOf(line)], createTestDirectory(), {
     env: { PADDOCK_HOME: undefined },

@@ -1,17 +1,17 @@
 // Opens a lab as its owner, for the commands that root may run on behalf of another user.
 import { stat } from 'node:fs/promises';
 import { userInfo } from 'node:os';
-import { fail, failure, ok, type Result, usageError } from '../../core/errors/result.ts';
-import { dropPrivileges, type RootShell, rootShell } from '../../lab/adapters.ts';
-import { compose } from '../../lab/compose.ts';
-import type { Environment, LabPorts, SelectedLab } from '../../lab/environment.ts';
-import { type LabQuery, selectLab } from '../../lab/selection/selection.ts';
+import { fail, failure, ok, type Result, usageError } from '../core/errors/result.ts';
+import { dropPrivileges, type RootShell, rootShell } from './adapters.ts';
+import { compose } from './compose.ts';
+import type { OperationContext } from './context.ts';
+import type { Environment, LabPorts, SelectedLab } from './environment.ts';
+import { type LabQuery, noServer, requestedServer, selectLab } from './selection/selection.ts';
 
-interface OwnerQuery extends Pick<LabQuery, 'lab' | 'file'> {
+interface OwnerQuery extends Pick<LabQuery, 'file'> {
+  readonly command: string;
   /** A user name or uid. Null selects the owner of an explicit lab directory, or else the user who ran sudo. */
   readonly user: string | null;
-  /** The command line, for an error. */
-  readonly words: readonly string[];
 }
 
 export interface OwnedLab {
@@ -22,17 +22,22 @@ export interface OwnedLab {
 
 /** The lab need not exist: the host is set up before the first `up`, and may be cleaned after `purge`. */
 export async function openAsOwner(
-  environment: Environment,
-  { user, words, ...query }: OwnerQuery,
+  { command, file, user }: OwnerQuery,
+  { environment, labOptions }: OperationContext,
 ): Promise<Result<OwnedLab>> {
+  const requested = requestedServer(labOptions?.remote ?? null, environment.env);
+  if (!requested.ok) return requested;
+  const server = requested.value ?? environment.selected?.remote?.server ?? noServer;
+  if (server !== noServer) return fail(failure('remote_unsupported', { server, command }));
   const owner = await becomeOwner(environment, user);
   if (!owner.ok) return owner;
   const { env, shell } = owner.value;
-  const selected = await selectLab({ ...query, env, cwd: environment.cwd, home: environment.home, allowNew: true });
+  const { cwd, home } = environment;
+  const selected = await selectLab({ env, cwd, home, lab: labOptions?.lab ?? null, file, allowNew: true });
   if (!selected.ok) return selected;
   const { lab, labs } = selected.value;
   if (lab.selectedBy === 'nothing')
-    return fail(failure('lab_not_selected', { cwd: environment.cwd, labs: labs.all, words, needsManifest: false }));
+    return fail(failure('lab_not_selected', { cwd, labs: labs.all, words: command.split(' '), needsManifest: false }));
   const ports = await compose({ ...environment, env, selected: lab });
   return ports.ok ? ok({ lab, ports: ports.value, shell }) : ports;
 }
