@@ -3,7 +3,6 @@ import type { NextCommand } from '../core/errors/classes.ts';
 import type { Failed, Result } from '../core/errors/result.ts';
 import type { Caller } from '../operations/render.ts';
 import type { CallName, ListedSpec, OptionName, OptionsOf } from '../operations/specs.ts';
-import type { NewFiles } from '../ports/host.ts';
 import type { FinalOutcome } from '../ui/outcomes.ts';
 
 /** A spec as the parser, the help, shell completion and docs/reference/commands.md need it. */
@@ -50,7 +49,6 @@ export interface Invocation extends Caller {
   /** The line with `--` before the first argument, in case that argument is a program and not a node. */
   readonly asGuestCommand?: NextCommand;
   readonly global: GlobalOptions;
-  readonly newFiles: () => NewFiles;
 }
 
 export interface GlobalOptions {

@@ -6,12 +6,10 @@ import { fail, failure, type Failure, ok, type Result } from '../core/errors/res
 import { findCatalogImage } from '../core/image/catalog.ts';
 import { askUser } from '../lab/compose.ts';
 import { holdsHome } from '../lab/selection/selection.ts';
+import { operations } from '../operations/call.ts';
 import type { CallName } from '../operations/specs.ts';
 import { commandArguments, formatCommand } from '../ui/errors.ts';
 import type { Invocation } from './command.ts';
-import { devCheckout, isForServer } from './init-dev.ts';
-import { projectImage } from './init-settings.ts';
-import { projectFile } from './init.ts';
 
 export interface Offer {
   /** The name of the suggested command. */
@@ -82,20 +80,21 @@ function beforeShell(question: (node: string, commandLine: string) => string): R
 /** The advice to convert a Vagrantfile or an inventory stays an error, because a conversion has choices. */
 async function offerManifest(next: NextCommand, invocation: Invocation): Promise<Proposal> {
   const { cwd, env, global, commandOptions } = invocation;
-  const image = projectImage(invocation);
-  if (next.includes('--from') || invocation.arguments.length > 0 || cwd === null || !image.ok) return null;
+  if (next.includes('--from') || invocation.arguments.length > 0 || cwd === null) return null;
   // A project in the home directory would contain every other project.
   if (holdsHome(cwd, env)) return null;
-  const [file, checkout] = [projectFile(invocation), await devCheckout(invocation)];
-  const system = findCatalogImage(image.value)?.family.title ?? image.value;
+  const defaults = await operations['dev defaults']({}, invocation);
+  if (!defaults.ok) return null;
+  const { file, image, checkout, isForServer } = defaults.value;
+  const system = findCatalogImage(image)?.family.title ?? image;
   const place = checkout === cwd ? 'this directory' : oneLine(checkout ?? '');
-  const kinds = isForServer(invocation)
+  const kinds = isForServer
     ? ` that has none of your files (y) or a private copy of ${place} (p)`
     : ` that can edit ${place} (y) or has a private copy of it (p)`;
   const server = global.remote === undefined ? [] : ['--remote', global.remote];
   return {
     question: `There is no manifest here. Write ${file} with one ${system} node${checkout === null ? '' : kinds}, and start it?`,
-    remedy: commandArguments(['init', 'dev', '--image', image.value, ...server], commandOptions),
+    remedy: commandArguments(['init', 'dev', '--image', image, ...server], commandOptions),
     alternative: `Nothing was written. To write that manifest later, run: ${formatCommand(['init', 'dev'], commandOptions)}`,
     ...(checkout !== null && { variant: 'private' }),
     ...(file.includes('/') && { file }),

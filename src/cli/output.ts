@@ -1,6 +1,7 @@
 // Writes the outcome of a command in the requested format and chooses the exit status.
 import type { Writable } from 'node:stream';
 import { classifyWriteError, unreachable, type WriteOutcome } from '../core/base/primitives.ts';
+import { oneLine } from '../core/base/text.ts';
 import { fitToTerminal, type TextDestination } from '../core/base/wrap.ts';
 import { exitCodes } from '../core/errors/classes.ts';
 import { failure, type Failure } from '../core/errors/result.ts';
@@ -36,6 +37,7 @@ export async function present(outcome: CommandOutcome, presentation: Presentatio
     case 'stream':
       return presentStream(outcome, presentation);
     case 'result':
+      for (const text of outcome.warnings ?? []) presentation.streams.stderr.write(`warning: ${oneLine(text)}\n`);
       return exitAfterWrite(await writeResult(outcome, presentation), outcome.exit, presentation);
     case 'failed':
       return presentFailure(outcome, presentation);

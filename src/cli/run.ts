@@ -7,7 +7,7 @@ import { failure, type Result } from '../core/errors/result.ts';
 import type { Event } from '../core/events.ts';
 import { imageVariable, repeatedImage } from '../core/manifest/image-override.ts';
 import { checkLabAgents } from '../lab/agent.ts';
-import { askUser, createNewFiles, labRegistry } from '../lab/compose.ts';
+import { askUser, labRegistry } from '../lab/compose.ts';
 import { describeLab, type Environment, type SelectedLab, type Streams } from '../lab/environment.ts';
 import { chooseLab, type LabChoice } from '../lab/selection/selection.ts';
 import { rejectOnStall } from '../lab/stall.ts';
@@ -365,7 +365,7 @@ function createInvocation(
     verbose: global.verbose,
     formatCommand: (next) => formatCommand(next, commandOptions),
     labOptions: { lab: global.lab ?? null, remote: global.remote ?? null },
-    newFiles: createNewFiles,
+    ...(global.format === 'text' && { onNotice: (text) => void streams.stderr.write(`${text}\n`) }),
     ...(attempt.isRemedy && { isRemedy: true }),
   };
 }

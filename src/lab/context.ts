@@ -31,6 +31,8 @@ export interface OperationContext extends Pick<Environment, 'env' | 'cwd' | 'sig
   readonly onLog?: (addition: LogAddition) => Promise<void>;
   /** Receives the next part of a packet capture. Returns false if it was not written, which ends the capture. */
   readonly onCapture?: (bytes: Uint8Array) => Promise<boolean>;
+  /** Tells a person at once what is about to happen. Absent for structured output. */
+  readonly onNotice?: (text: string) => void;
   /** Called when the proxy accepts connections. */
   readonly onListening?: (proxy: { readonly node: string; readonly port: number }) => Promise<void>;
   /** Called when the tunnel accepts connections for a forward. */

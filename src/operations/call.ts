@@ -15,6 +15,7 @@ const families = {
   help: () => import('./help/work.ts'),
   host: () => import('./host/work.ts'),
   image: () => import('./image/work.ts'),
+  init: () => import('./init/work.ts'),
   inspect: () => import('./inspect/work.ts'),
   labs: () => import('./labs/work.ts'),
   network: () => import('./network/work.ts'),

@@ -15,6 +15,7 @@ const families: Record<Family, () => Promise<{ readonly views: Views; readonly f
   help: () => import('./help/view.ts'),
   host: () => import('./host/view.ts'),
   image: () => import('./image/view.ts'),
+  init: () => import('./init/view.ts'),
   inspect: () => import('./inspect/view.ts'),
   labs: () => import('./labs/view.ts'),
   network: () => import('./network/view.ts'),

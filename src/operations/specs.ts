@@ -8,6 +8,7 @@ import { faultSpecs } from './fault/spec.ts';
 import { helpSpecs } from './help/spec.ts';
 import { hostSpecs } from './host/spec.ts';
 import { imageSpecs } from './image/spec.ts';
+import { initSpecs } from './init/spec.ts';
 import { inspectSpecs } from './inspect/spec.ts';
 import { labSpecs } from './labs/spec.ts';
 import { networkSpecs } from './network/spec.ts';
@@ -16,6 +17,7 @@ import { snapshotSpecs } from './snapshot/spec.ts';
 
 /** By directory, in the order of the help. */
 const families = {
+  init: { group: 'Create and change a lab', specs: initSpecs },
   apply: { group: 'Create and change a lab', specs: applySpecs },
   nodes: { group: 'Start, stop and delete nodes', specs: nodeSpecs },
   snapshot: { group: 'Save, restore and copy a lab', specs: snapshotSpecs },

@@ -36,7 +36,14 @@ export interface FailedReport extends Output {
   readonly failureNodes?: readonly (string | null)[];
 }
 
-export type FinalOutcome = ({ readonly kind: 'result'; readonly exit: number } & Output) | FailedOutcome;
+export type FinalOutcome = ResultOutcome | FailedOutcome;
+
+interface ResultOutcome extends Output {
+  readonly kind: 'result';
+  readonly exit: number;
+  /** Printed on stderr before the result, in every format. */
+  readonly warnings?: readonly string[];
+}
 
 export interface FailedOutcome {
   readonly kind: 'failed';

@@ -1,8 +1,8 @@
-// Suggests the commands that run a converted project's playbook, and the command that resumes a failed run.
+// Suggests the command that resumes a failed playbook run.
 import { hiddenValues, resumeArguments } from '../core/ansible/playbook-arguments.ts';
 import type { NoResumeReason, PlaybookReport } from '../core/ansible/playbook-report.ts';
 import { shellQuote } from '../core/base/text.ts';
-import type { CommandFormatter, NextCommand } from '../core/errors/classes.ts';
+import type { NextCommand } from '../core/errors/classes.ts';
 import { formatCommand, type InvocationOptions } from './errors.ts';
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -24,25 +24,6 @@ const obstacles: Readonly<Record<NoResumeReason, string>> = {
   undefined_after_resume:
     'a task before the starting point may set the undefined variable. Run without --start-at-task',
 };
-
-/** Before `up`, the Ansible commands find the manifest only under a usual name. */
-export function firstCommands(
-  {
-    env,
-    installs,
-    args,
-  }: { readonly env: Variables; readonly installs: readonly (readonly string[])[]; readonly args: readonly string[] },
-  hasUsualName: boolean,
-  run: CommandFormatter,
-): readonly string[] {
-  const play = assignments(env) + run(['ansible-playbook', ...args]);
-  const [check, up] = [`${play} --syntax-check`, run(['up'])];
-  return [
-    ...installs.map((words) => assignments(env) + shellQuote(['ansible-galaxy', ...words])),
-    ...(hasUsualName ? [check, up] : [up, check]),
-    play,
-  ];
-}
 
 /** `command` is the part of the failed command before Ansible's arguments. */
 export function adviseOnResuming(
@@ -66,7 +47,7 @@ export function explainNoResume(reason: NoResumeReason): string {
 }
 
 /** The variables that select the lab and the project's files. The user may have set them for one command only. */
-function assignments(env: Variables): string {
+export function assignments(env: Variables): string {
   return ['PADDOCK_HOME', 'ANSIBLE_CONFIG', 'ANSIBLE_INVENTORY', 'ANSIBLE_ROLES_PATH']
     .map((name) => (env[name] ? `${name}=${shellQuote([env[name]])} ` : ''))
     .join('');

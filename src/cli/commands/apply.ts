@@ -4,7 +4,6 @@ import type { OptionsOf } from '../../operations/specs.ts';
 import { type HandWritten, hasTerminal, type Invocation } from '../command.ts';
 
 export const commands: HandWritten = {
-  init: async (request, invocation) => (await import('../init.ts')).init({ ...invocation, request }),
   async up(request, invocation) {
     const fromLab = await chooseSource(request, invocation);
     return fromLab.ok ? perform('up', { ...request, fromLab: fromLab.value }, invocation) : fromLab;

@@ -179,11 +179,8 @@ export function contextOf(world: World) {
 }
 
 function invocationOf(command: Command, { input, commandOptions, streams, world }: Running): Invocation {
-  const newFiles = (): never => {
-    throw new Error(`${command.name} wants a port that the model does not have`);
-  };
   const global = { format: 'json', verbose: false, home: null } as const;
-  return { ...input, ...contextOf(world), commandOptions, global, environment: { streams }, color: false, newFiles };
+  return { ...input, ...contextOf(world), commandOptions, global, environment: { streams }, color: false };
 }
 
 function manifestsIn(texts: ReadonlyMap<string, string>): ManifestFiles {

@@ -1,4 +1,4 @@
-import { presetNames } from '../../../../src/operations/apply/spec.ts';
+import { presetNames } from '../../../../src/operations/init/spec.ts';
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

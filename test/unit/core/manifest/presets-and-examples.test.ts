@@ -1,4 +1,4 @@
-import { presetNames } from '../../../../src/operations/apply/spec.ts';
+import { presetNames } from '../../../../src/operations/init/spec.ts';
 import { createHash } from 'node:crypto';
 import { readFileSync, readdirSync } from 'node:fs';
 import { normalize } from 'node:path';

@@ -1,14 +1,19 @@
 // Builds the manifest of `init dev`, which `up` also offers to write.
 import { basename, dirname, join, relative } from 'node:path';
-import { isBelow } from '../core/base/paths.ts';
-import { compareText, oneLine } from '../core/base/text.ts';
-import { ok, type Result, usageError } from '../core/errors/result.ts';
-import { findCatalogImage } from '../core/image/catalog.ts';
-import { miniImage, projectManifest } from '../core/manifest/presets.ts';
-import { databaseDirectory, dockerStep, type FoundDirectory, toolDirectories } from '../core/manifest/project-tools.ts';
-import { choosePackages, toolchainFiles } from '../core/manifest/toolchains.ts';
-import { variables } from '../core/manifest/variables.ts';
-import { describeOldGit, imageWithNewGit, suggestNewGit } from '../core/shares/git-formats.ts';
+import { isBelow } from '../../core/base/paths.ts';
+import { compareText, oneLine } from '../../core/base/text.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
+import { findCatalogImage } from '../../core/image/catalog.ts';
+import { miniImage, projectManifest } from '../../core/manifest/presets.ts';
+import {
+  databaseDirectory,
+  dockerStep,
+  type FoundDirectory,
+  toolDirectories,
+} from '../../core/manifest/project-tools.ts';
+import { choosePackages, toolchainFiles } from '../../core/manifest/toolchains.ts';
+import { variables } from '../../core/manifest/variables.ts';
+import { describeOldGit, imageWithNewGit, suggestNewGit } from '../../core/shares/git-formats.ts';
 import {
   checkCheckout,
   directories,
@@ -18,11 +23,27 @@ import {
   inspectShare,
   listDirectory,
   readProjectFiles,
-} from '../lab/compose.ts';
-import { downloadedImage } from '../lab/default-image.ts';
-import { findCheckout, noServer, requestedServer } from '../lab/selection/selection.ts';
-import type { Invocation } from './command.ts';
-import { type InitInvocation, type NewManifest, projectImage, readSettings } from './init-settings.ts';
+} from '../../lab/compose.ts';
+import type { OperationContext } from '../../lab/context.ts';
+import { downloadedImage } from '../../lab/default-image.ts';
+import { findCheckout, noServer, requestedServer } from '../../lab/selection/selection.ts';
+import { defaultFile, type InitRequest, type NewManifest } from './new-manifest.ts';
+import { projectImage, readSettings } from './settings.ts';
+
+export interface DevSource {
+  readonly kind: 'dev';
+  readonly notes: readonly string[];
+}
+
+/** The choices that `init dev` would make without options. */
+interface DevDefaults {
+  /** Relative to the working directory. */
+  readonly file: string;
+  readonly image: string;
+  /** The directory that the node shares or copies. */
+  readonly checkout: string | null;
+  readonly isForServer: boolean;
+}
 
 /** Leaves room below the limit of a share for the user's own entries. */
 const maxGuestDirs = 32;
@@ -32,23 +53,25 @@ const noCheckoutNote = `note: the node shares no directory. That needs ${checkou
 const serverNote =
   'note: the node shares no directory, because it runs on a server. For a copy of this checkout, delete the manifest and run init dev again with --private';
 
-export async function manifestOfProject(invocation: InitInvocation, path: string): Promise<Result<NewManifest>> {
-  if (invocation.request.from !== null)
-    return usageError('the preset dev writes its own manifest, so it takes no --from');
-  const isPrivate = invocation.request.private;
-  const checkout = await devCheckout(invocation);
+export async function manifestOfProject(
+  request: InitRequest,
+  context: OperationContext,
+  path: string,
+): Promise<Result<NewManifest<DevSource>>> {
+  const isPrivate = request.private;
+  const checkout = await devCheckout(context);
   if (isPrivate && checkout === null) return usageError(`--private copies a checkout, so run it in ${checkoutRule}`);
   if (isPrivate && checkout !== null) {
-    const copyable = await checkCheckout(invocation, { host: checkout, guest: checkout });
+    const copyable = await checkCheckout(context, { host: checkout, guest: checkout });
     if (!copyable.ok) return copyable;
   }
-  const shared = isPrivate || isForServer(invocation) ? null : checkout;
+  const shared = isPrivate || isForServer(context) ? null : checkout;
   const source = isPrivate ? checkout : shared;
   const extensions = shared === null ? [] : (await inspectShare(shared, [])).gitExtensions;
   const needsNewGit = describeOldGit(imageWithNewGit, extensions) ? null : describeOldGit(downloadedImage, extensions);
-  const chooseImage = () => projectImage(invocation, needsNewGit === null ? downloadedImage : imageWithNewGit);
+  const chooseImage = () => projectImage(context, needsNewGit === null ? downloadedImage : imageWithNewGit);
   // A team commits the manifest, so nothing in it depends on this host or its user.
-  const settings = await readSettings(invocation, chooseImage, { memoryBytes: variables.vm_mem.default });
+  const settings = await readSettings(request, context, chooseImage, { memoryBytes: variables.vm_mem.default });
   if (!settings.ok) return settings;
   const sharedDirectory = source === null ? null : relative(directories.realPath(dirname(path)), source) || '.';
   const names = [...toolDirectories.flatMap(({ files }) => files), ...toolchainFiles];
@@ -68,7 +91,7 @@ export async function manifestOfProject(invocation: InitInvocation, path: string
     if (listDirectory(join(shared ?? '', entry)).some(({ name }) => name.includes('.sqlite')))
       notes.push(`note: the node gets its own, empty ${oneLine(entry)}. Create its database with bin/rails db:prepare`);
   const verb = isPrivate ? 'copies' : 'shares';
-  if (source !== null && source !== findCheckout(invocation))
+  if (source !== null && source !== findCheckout(context))
     notes.push(`note: this is a submodule, so the node ${verb} its superproject ${oneLine(source)}, which Git needs`);
   if (usable.length > guestDirs.length)
     notes.push(
@@ -80,11 +103,15 @@ export async function manifestOfProject(invocation: InitInvocation, path: string
     notes.push(`note: the image is ${imageWithNewGit}, because ${needsNewGit}`);
   return ok({
     text: projectManifest({ ...settings.value, sharedDirectory, isPrivate, guestDirs, packages, steps }),
-    origin: 'one node',
-    exit: 0,
-    json: { template: 'dev' },
-    lines: notes,
+    source: { kind: 'dev', notes },
   });
+}
+
+export async function findDefaults(context: OperationContext): Promise<Result<DevDefaults>> {
+  const image = projectImage(context);
+  if (!image.ok) return image;
+  const checkout = await devCheckout(context);
+  return ok({ file: defaultFile('dev', context), image: image.value, checkout, isForServer: isForServer(context) });
 }
 
 /** The recipe of `local-debian` builds the release of a Debian host, and Debian 12 elsewhere. */
@@ -103,11 +130,11 @@ function usableGuestDirs(checkout: string, found: readonly FoundDirectory[]): re
 }
 
 /** The directory that `init dev` shares or copies. The Git directory of a submodule is in its outermost superproject. */
-export async function devCheckout(invocation: Invocation): Promise<string | null> {
-  let checkout = findCheckout(invocation);
+async function devCheckout(context: OperationContext): Promise<string | null> {
+  let checkout = findCheckout(context);
   while (checkout !== null) {
     const { git } = await inspectShare(checkout, []);
-    const outer = git?.kind === 'submodule' ? findCheckout({ env: invocation.env, cwd: git.superproject }) : null;
+    const outer = git?.kind === 'submodule' ? findCheckout({ env: context.env, cwd: git.superproject }) : null;
     if (outer === null) break;
     checkout = outer;
   }
@@ -115,7 +142,7 @@ export async function devCheckout(invocation: Invocation): Promise<string | null
 }
 
 /** A server cannot mount a directory of this machine. The selected lab does not decide, because it may be another project's. */
-export function isForServer({ global, env }: Invocation): boolean {
-  const server = requestedServer(global.remote ?? null, env);
+function isForServer({ labOptions, env }: OperationContext): boolean {
+  const server = requestedServer(labOptions?.remote ?? null, env);
   return server.ok && (server.value ?? noServer) !== noServer;
 }

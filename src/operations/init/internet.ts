@@ -1,19 +1,16 @@
-// `init --internet`: reads the option, and warns about a listed server in the lab's subnet.
-import type { Internet } from '../convert/inventory/internet.ts';
-import type { InventoryConversion } from '../convert/inventory/placement.ts';
-import { ok, type Result, usageError } from '../core/errors/result.ts';
-import { falseWords, trueWords } from '../core/manifest/value-readers.ts';
-import { packagesEntry, parseDestination } from '../core/network/destinations.ts';
-import { adviseOnOverlap, describeOverlap } from '../core/network/subnet-overlap.ts';
-import type { InitInvocation } from './init-settings.ts';
+// Reads the values of `init --internet`.
+import type { Internet } from '../../convert/inventory/internet.ts';
+import { ok, type Result, usageError } from '../../core/errors/result.ts';
+import { falseWords, trueWords } from '../../core/manifest/value-readers.ts';
+import { packagesEntry, parseDestination } from '../../core/network/destinations.ts';
 
 const openWords = [...trueWords, '1', 'open', 'all', '*'];
 const closedWords = [...falseWords, '0', 'closed', 'none', '[]'];
 
 /** Null if the option is absent. The entries have no logins. */
-export function internetOption(invocation: Pick<InitInvocation, 'request'>): Result<Internet | null> {
+export function internetOption(texts: readonly string[]): Result<Internet | null> {
   const values = new Set<string | boolean>();
-  for (const text of invocation.request.internet) {
+  for (const text of texts) {
     const unbracketed = text.toLowerCase().replace(/^\[(.+)\]$/u, '$1');
     for (const word of unbracketed.match(/[^\s,]+/gu) ?? ['']) {
       if (openWords.includes(word) || closedWords.includes(word)) {
@@ -32,13 +29,4 @@ export function internetOption(invocation: Pick<InitInvocation, 'request'>): Res
   const whole = [...values].find((value) => typeof value === 'boolean');
   if (whole === undefined) return ok(values.size === 0 ? null : [...values].map(String));
   return values.size === 1 ? ok(whole) : usageError(`--internet ${String(whole)} cannot be combined with other values`);
-}
-
-/** `--cidr` cannot move the nodes of a manifest that `init` leaves alone. */
-export function overlapWarnings({ overlapping, exists }: InventoryConversion): readonly string[] {
-  if (overlapping.length === 0) return [];
-  if (exists) return [adviseOnOverlap(overlapping)];
-  return [
-    `${describeOverlap(overlapping)}. To move the nodes, repeat init with --cidr and an unused private /24 network`,
-  ];
 }
