@@ -1,5 +1,9 @@
+import { once } from 'node:events';
+import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
+import { openChannel } from '../../../src/host/remote/channel.ts';
 import { operations } from '../../../src/operations/call.ts';
+import { serveClient } from '../../../src/worker/serve-client.ts';
 import { cliAfter, contextOf } from '../cli/model-cli.ts';
 import { twoNodes } from '../engine/lab.ts';
 
@@ -46,4 +50,20 @@ test('the results, failures and events of a life cycle survive JSON', async () =
   expect(throughJson(refused)).toEqual(refused);
   expect(cli.ports.seen.length).toBeGreaterThan(lifeCycle.length);
   expect(throughJson(cli.ports.seen)).toEqual(cli.ports.seen);
+});
+
+test('a server refuses an operation that runs only on the client', async () => {
+  const [up, down] = [
+    Object.assign(new PassThrough(), { ref: () => undefined, unref: () => undefined }),
+    new PassThrough(),
+  ];
+  const served = serveClient(up, down, new AbortController());
+  // The ready line is no message of the channel.
+  await once(down, 'data');
+  const server = openChannel(() => undefined, { input: down, output: up });
+  const call = { lab: 'web', operation: 'version', request: {}, cwd: null, env: {}, transfer: null };
+  const { answer } = await server.call('run', call);
+  up.end();
+  await served;
+  expect(answer.failures).toEqual([{ reason: 'internal_error', problem: 'version runs only on the client' }]);
 });
