@@ -4,7 +4,7 @@ const allowedImports = {
   ports: ['core'],
   engine: ['ports', 'core'],
   host: ['ports', 'core'],
-  backends: ['host/git', 'host/system', 'ports', 'core'],
+  backends: ['host/files', 'host/git', 'host/system', 'ports', 'core'],
   convert: ['core'],
   lab: ['engine', 'backends', 'host', 'convert', 'ports', 'core'],
   ui: ['lab', 'core'],

@@ -1,11 +1,11 @@
 // The host ports that belong to a lab, also while its nodes are stopped. `vm_auto_ports` takes none that another node has.
-import { mkdir, readdir, realpath, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, realpath, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import { labDirectories } from '../../core/state/paths.ts';
+import { writeFileAtomic } from '../../host/files/atomic-write.ts';
 import type { LabClaims, LabLocations } from '../../ports/shares.ts';
-import { errorCodeOrText } from '../process/runtime-files.ts';
-import { readCacheFile, syncPath } from '../qemu/files.ts';
+import { readCacheFile } from '../qemu/files.ts';
 
 /** The lock owner writes the file for `vm_ports`. Each watcher writes that of its node. */
 const declaredName = 'declared.claims';
@@ -29,17 +29,8 @@ function isClaim(value: unknown): value is Claim {
 
 /** Never creates the lab directory, which a purge may have deleted. */
 export async function writeClaims(file: string, claims: readonly Claim[]): Promise<Result<void>> {
-  const temporary = `${file}.new`;
-  try {
-    await mkdir(dirname(file), { mode: 0o700 }).catch(() => undefined);
-    await rm(temporary, { force: true });
-    await writeFile(temporary, JSON.stringify(claims), { flag: 'wx', mode: 0o600, flush: true });
-    await rename(temporary, file);
-    await syncPath(dirname(file));
-    return ok(undefined);
-  } catch (error) {
-    return fail(failure('file_error', { path: file, doing: 'write', code: errorCodeOrText(error) }));
-  }
+  await mkdir(dirname(file), { mode: 0o700 }).catch(() => undefined);
+  return writeFileAtomic(file, JSON.stringify(claims), { existing: 'replace' });
 }
 
 /** The host ports of all other nodes, in this lab and in the labs at these locations. */
