@@ -9,6 +9,7 @@ import { chmod, writeFile } from 'node:fs/promises';
 import { basename, join, dirname } from 'node:path';
 import { root } from './lib/checkout.mjs';
 import { renderNotices } from './lib/notices.mjs';
+import { bundleService } from './lib/service-bundles.mjs';
 
 const chunks = [
   { entry: 'src/ui/tui/live-view.tsx', file: 'tui.mjs', name: 'openLiveView' },
@@ -54,6 +55,7 @@ function isFresh() {
       'scripts/build.mjs',
       'scripts/compile-program.mjs',
       'scripts/lib/notices.mjs',
+      'scripts/lib/service-bundles.mjs',
       'package.json',
     ];
     return built > newest(sources.map((path) => join(root, path)));
@@ -164,7 +166,13 @@ async function build() {
   const commonjs = { ...common, format: 'cjs' };
   // An old Node.js must be able to parse an entry point, which then explains that the version is too old.
   const entryPoint = { ...commonjs, target: 'node10', supported: { 'dynamic-import': true } };
-  const define = { ...common.define, 'import.meta.url': '__moduleUrl', 'import.meta.dirname': '__dirname' };
+  const service = await bundleService(commonjs);
+  const define = {
+    ...common.define,
+    PADDOCK_SERVICE_BUILD: JSON.stringify(service.hash),
+    'import.meta.url': '__moduleUrl',
+    'import.meta.dirname': '__dirname',
+  };
   const moduleUrl = "var __moduleUrl='file://'+__filename.split('/').map(encodeURIComponent).join('/');";
   rmSync(join(root, 'dist'), { recursive: true, force: true });
   const loader = join(root, '.cache', 'build', 'load-program.cjs');
@@ -180,15 +188,6 @@ async function build() {
         banner: { js: `#!/usr/bin/env /bin/sh\n':' //; exec node -- "$0" "$@"` },
       }),
     ),
-    bundle({ ...commonjs, entryPoints: ['src/backends/service/main.ts'], outfile: 'dist/service.cjs' }),
-    bundle({
-      ...commonjs,
-      entryPoints: ['src/backends/service/watcher/main.ts'],
-      outfile: 'dist/watcher.cjs',
-      define,
-      // Without an export, publint takes the text "disk import" for the syntax of an ES module.
-      footer: { js: 'module.exports = {};' },
-    }),
     // One CommonJS file serves both `import` and `require`, so there is only one PaddockError class.
     bundle({
       ...entryPoint,
@@ -224,7 +223,8 @@ async function build() {
       }),
     ),
   ]);
-  const metafiles = bundles.map(({ metafile }) => metafile);
+  for (const [name, text] of Object.entries(service.files)) await writeFile(join(root, 'dist', name), text);
+  const metafiles = [...bundles, ...service.bundles].map(({ metafile }) => metafile);
   await writeFile(join(dirname(loader), 'metafiles.json'), JSON.stringify(metafiles));
   await writeFile(join(root, 'dist', notices), renderNotices(root, metafiles));
   const declarations = ['public-api.ts', 'generated-types.ts'].map((name) =>

@@ -53,7 +53,6 @@ start() {
   fi
   [ "$privacy" = public ] || output=$MEMORY_DIR/$id.out
   make_directory "$STEPS_DIR" && make_directory "${output%/*}" || exit 1
-  [ -e /dev/fd ] || link_descriptors
   exec 3<>"$output" 9>>"$record"
   flock 9 || exit 1
   if [ ! -s "$record" ] && [ ! -e "$MEMORY_DIR/$id.followed" ]; then
@@ -118,11 +117,6 @@ has_output() {
 make_directory() {
   # shellcheck disable=SC2016  # for the inner shell
   [ -d "$1" ] || sudo -n sh -c 'mkdir -p "$0" && chown "$1" "$0"' "$1" "${SUDO_UID:-$(id -u)}"
-}
-
-# Mini images that Paddock 0.3 or earlier built have no /dev/stderr.
-link_descriptors() {
-  sudo -n sh -c "cd /dev && ln -s /proc/self/fd fd && ln -sf fd/0 stdin && ln -sf fd/1 stdout && ln -sf fd/2 stderr"
 }
 
 # print_output [WATCHDOG]: the trap lets a running `cat` finish, so that no output is lost or repeated.

@@ -59,20 +59,6 @@ stage_names() {
   read_without_block /etc/hosts paddock "$entries" || drop_managed_lines "$REPLY" paddock "$entries"
   drop_loopback_names "$REPLY" "$entries"
   write_file /etc/hosts 644 0:0 "$REPLY# paddock begin$NL$entries# paddock end$NL" || warn '/etc/hosts cannot be written'
-  [ ! -f /usr/lib/mini/identity ] || keep_mini_hosts || warn 'a restart may add the host name to /etc/hosts again'
-}
-
-# A mini image that Paddock 0.8 or earlier built maps its name to 127.0.1.1 at every boot. This gives its boot script the
-# condition of the current recipe.
-keep_mini_hosts() {
-  local script=/usr/lib/mini/identity text='' is_old='' line
-  # shellcheck disable=SC2016 # for the script
-  local condition='grep -qE "^[^#]* $name( |\$)" /etc/hosts'
-  while IFS= read -r line || [ -n "$line" ]; do
-    case $line in 'replace_line /etc/hosts '*) line="$condition || $line" is_old=yes ;; esac
-    text=$text$line$NL
-  done <$script
-  [ -z "$is_old" ] || write_file $script 755 0:0 "$text"
 }
 
 # drop_loopback_names TEXT ENTRIES: sets $REPLY to TEXT without the names of ENTRIES in its 127.0.1.1 lines. Images map

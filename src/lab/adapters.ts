@@ -7,7 +7,7 @@ import { qemuHypervisor } from '../backends/qemu/backend.ts';
 import { hasFirmware } from '../backends/qemu/host/capabilities.ts';
 import { qemuConsole } from '../backends/qemu/process/console.ts';
 import { qemuRootShell } from '../backends/qemu/process/root-shell.ts';
-import { createLabService } from '../backends/service-client/supervisor.ts';
+import { createLabService } from '../backends/service-client/lab-service.ts';
 import { createShareServers } from '../backends/shares/servers.ts';
 import { createShareWatchers } from '../backends/shares/watchers.ts';
 import { labDirectories } from '../core/state/paths.ts';

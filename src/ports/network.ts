@@ -28,8 +28,8 @@ export interface LabService {
   /** Read-only. */
   inspect(): Promise<ServiceObservation>;
   /**
-   * Starts an empty service, in place of the processes of another release. Returns false if one of this protocol responds,
-   * and fails if the lab's service exists but does not answer.
+   * Starts an empty service, in place of one of another build. Returns false if one of this build responds. Fails if
+   * the lab's service exists but does not answer, or if the lab has `former` processes.
    */
   start(lock: LockCheck): Promise<Result<boolean>>;
   /** Frees the host ports of a VM that is proven gone, and ends its watcher. */
@@ -51,8 +51,8 @@ export type ServiceObservation =
       /** The host ports that `vm_auto_ports` holds. It gives them up for a forward of `vm_ports`. */
       readonly autoHostPorts: readonly number[];
     }
-  /** `outdated`: the lab has the processes of another release. */
-  | { readonly state: 'outdated' | 'unresponsive' | 'not_running'; readonly pid: number | null };
+  /** `outdated`: the service is of another build. `former`: the lab has the processes of a release without a service. */
+  | { readonly state: 'outdated' | 'former' | 'unresponsive' | 'not_running'; readonly pid: number | null };
 
 /** The listeners of a node with `vm_auto_ports`. Times are those of the lab's host. */
 export interface AutoPortList {
@@ -80,7 +80,7 @@ export interface GuestConnections {
 }
 
 export interface LabSwitch {
-  /** True if the VM runs, and needs a restart before the lab's service can serve it. */
+  /** True if the VM runs, and is too old for the lab's service. */
   isOutdated(vm: VmTarget): boolean;
   /** Read-only. Null if no VM needs a switch. */
   inspect(config: SwitchConfig): Promise<SwitchObservation | null>;
@@ -96,7 +96,7 @@ export interface LabSwitch {
   stopIfUnused(lock: LockCheck, config: SwitchConfig): Promise<Result<void>>;
   /**
    * Passes on frames until the signal aborts or the switch exits, beginning with an empty batch. Returns false at once if
-   * no switch of this protocol responds.
+   * no switch of this build responds.
    */
   capture(filter: CaptureFilter, signal: AbortSignal, onBatch: (batch: CaptureBatch) => void): Promise<boolean>;
   /** Reads these logs, once a running switch has brought them up to date. A missing log is empty. */
@@ -127,7 +127,7 @@ export interface SwitchConfig {
 export type HostRecords = Readonly<Record<string, readonly string[]>>;
 
 export interface SwitchObservation extends SwitchStatus {
-  /** The switch is of another release, or has other `hosts` or `serverAddresses` than the configuration, if that has them. */
+  /** The switch has other `hosts` or `serverAddresses` than the configuration, if that has them. */
   readonly isStale?: true;
 }
 

@@ -3,9 +3,9 @@ import type { ActionOf } from '../core/plan/actions.ts';
 import type { ShareProcess, ShareServer } from '../core/shares/model.ts';
 import type { UpkeepProblem } from '../core/shares/upkeep.ts';
 import type { KeptShare } from '../core/shares/watch.ts';
+import type { PortForward } from '../core/spec/spec.ts';
 import type { Running } from '../core/state/permits.ts';
 import type { ProcessIdentity } from '../core/state/process-identity.ts';
-import type { PortForward } from '../core/spec/spec.ts';
 import type { ForwardLogin, VmTarget } from './backend.ts';
 import type { OpenFile } from './host.ts';
 
@@ -27,8 +27,6 @@ export interface ShareServers {
   served(sockets: readonly string[]): readonly string[];
   /** The shared files that the server of a socket has open for writing. The host cannot tell which of them append. */
   writtenFiles(socket: string): readonly OpenFile[];
-  /** Whether the share server with this command line lets its guest cache. */
-  isCaching(argv: readonly string[]): boolean;
   /** Whether a directory is a Git directory, or lies in one. */
   isInGitDirectory(source: string): boolean;
 }

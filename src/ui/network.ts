@@ -40,6 +40,7 @@ function switchProblem({ state, pid, pending }: SwitchStatus): string {
   return {
     not_running: 'the network switch is not running, so nodes cannot reach each other',
     unresponsive: `the network switch (pid ${String(pid)}) does not respond`,
+    outdated: `the network switch (pid ${String(pid)}) is of another build of Paddock, and cannot be asked`,
     running: `the network switch has a missing or outdated link to ${pending.join(', ')}`,
   }[state];
 }

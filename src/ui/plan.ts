@@ -5,13 +5,11 @@ import { describeFieldChange } from '../core/errors/hints.ts';
 import type { ResolvedLab } from '../core/manifest/model.ts';
 import { type Change, changeNeeds, changeRules, hasChange } from '../core/plan/changes.ts';
 import { planCommands } from '../core/plan/command-order.ts';
-import { adviseOverrides } from '../core/plan/image-override.ts';
 import { destructionLines, type LastWritten } from '../core/plan/describe.ts';
 import type { Destruction, AffectedDisk } from '../core/plan/destroy.ts';
-import { hasOpenSteps } from '../core/provision/status.ts';
-import { accessOf, describeNic } from '../core/spec/nics.ts';
+import { adviseOverrides } from '../core/plan/image-override.ts';
 import type { Plan, PlanAction, PlanNode, PlanSource } from '../core/plan/model.ts';
-import type { AcceleratorReport } from '../core/spec/vm.ts';
+import { hasOpenSteps } from '../core/provision/status.ts';
 import type {
   CachePlan,
   DestructionDocument,
@@ -20,7 +18,9 @@ import type {
   RebuildPlan,
   ValidateDocument,
 } from '../core/report/schemas.ts';
+import { accessOf, describeNic } from '../core/spec/nics.ts';
 import type { DiskSpec, NodeSpec, PortForward } from '../core/spec/spec.ts';
+import type { AcceleratorReport } from '../core/spec/vm.ts';
 import { formatForwards } from '../core/state/queries.ts';
 import type { Warning } from '../core/warnings/catalog.ts';
 import { type InvocationOptions, failureJson, failureLines, formatCommand, formatSuggestions } from './errors.ts';
@@ -411,7 +411,6 @@ export function validateJson(
     nodes: resolved.nodes.map(({ spec, protect, ports }) => ({ ...spec, protect, ports })),
     skipped: resolved.skipped.map(({ name, address }) => ({ name, address })),
     ...(missingImages.length === 0 ? {} : { missingImages }),
-    notSupportedYet: [],
   };
 }
 

@@ -2,6 +2,7 @@ import { build, type BuildOptions, type Plugin } from 'esbuild';
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
+import { serviceBuild } from '../../src/backends/service-protocol/calls.ts';
 import { checkout } from '../lab/checkout.ts';
 
 const common = {
@@ -67,7 +68,8 @@ export async function buildCrashCli(composer = 'mortal-compose.program.ts'): Pro
 async function buildInto(folder: string, composer: string): Promise<void> {
   const file = (name: string): string => join(folder, name);
   const wrapper = `(function(exports,require,module,__filename,__dirname){"use strict";${moduleUrl}`;
-  const program = { banner: { js: wrapper }, footer: { js: '})' }, plugins: [composing(composer)] };
+  const define = { ...common.define, PADDOCK_SERVICE_BUILD: JSON.stringify(serviceBuild()) };
+  const program = { define, banner: { js: wrapper }, footer: { js: '})' }, plugins: [composing(composer)] };
   await Promise.all([
     build({ ...common, entryPoints: ['src/main.ts'], outfile: file('paddock.cjs') }),
     build({ ...common, entryPoints: ['src/load-program.ts'], outfile: file('load-program.cjs') }),

@@ -93,7 +93,6 @@ const changes = {
     stop: true,
     served: false,
     writtenFiles: false,
-    isCaching: false,
     isInGitDirectory: false,
   },
   shareWatchers: {

@@ -53,7 +53,6 @@ export function modelShareServers(host: ModelHost): ShareServers {
       for (const socket of sockets) host.files.delete(sessionFile(socket));
       return Promise.resolve(ok(undefined));
     },
-    isCaching: () => false,
     isInGitDirectory: (source) => source.split('/').includes('.git'),
     served: (sockets) => sockets.filter((socket) => host.files.has(socket)),
   };

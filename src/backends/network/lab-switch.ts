@@ -24,21 +24,12 @@ import type {
 } from '../../ports/network.ts';
 import { poll } from '../process/poll.ts';
 import { readLogTail } from '../process/runtime-files.ts';
+import { terminate } from '../process/terminate.ts';
 import { findSwitchNics, flushTransmitQueue, isOutdatedVm } from '../qemu/network/private-network.ts';
-import {
-  briefly,
-  ensureService,
-  findProcesses,
-  formerSwitchFlag,
-  inspectService,
-  isMissing,
-  query,
-  resultOf,
-  type ServiceHost,
-  stopServiceIfUnused,
-  terminate,
-} from '../service-client/supervisor.ts';
-import { protocolNumber, serviceFlag, serviceSocket } from '../service-protocol/calls.ts';
+import { findServices } from '../service-client/processes.ts';
+import { briefly, isMissing, query, resultOf } from '../service-client/query.ts';
+import { ensureService, inspectService, type ServiceHost, stopServiceIfUnused } from '../service-client/supervisor.ts';
+import { serviceBuild, serviceSocket } from '../service-protocol/calls.ts';
 import { readBatches } from '../service-protocol/capture.ts';
 import { encodeMessage } from '../service-protocol/messages.ts';
 import { readRefusalLog } from '../service-protocol/refusal-log.ts';
@@ -135,10 +126,8 @@ async function inspectSwitch(config: SwitchConfig, host: SwitchHost): Promise<Sw
   for (const directory of runtimeDirectories(links, host)) {
     const { state, pid, network: reply = null } = await inspectService(directory, host);
     if (state === 'not_running') continue;
-    // It describes its ports differently, and is assumed to work.
-    if (state === 'outdated') return { state: 'running', pid, pending: [], isStale: true };
     return {
-      state,
+      state: state === 'former' ? 'outdated' : state,
       pid,
       ...(reply !== null && isStale(reply, config) && { isStale: true }),
       ...(await linksIn(reply, directory)),
@@ -248,7 +237,7 @@ async function takeOver(links: readonly Link[], lock: LockCheck, host: SwitchHos
     const mustEnd = answer !== null && isMissing(answer);
     const freed = answer === null || mustEnd ? ok(undefined) : resultOf(answer, directory, host);
     if (!freed.ok) return freed;
-    const found = mustEnd ? findProcesses(directory, [serviceFlag, formerSwitchFlag], host.processes) : [];
+    const found = mustEnd ? findServices(directory, host.processes) : [];
     const ended = await terminate({ found, files: [] }, lock, host.processes);
     const stopped = ended.ok ? await stopUplinks(directory, lock, host) : ended;
     if (!stopped.ok) return stopped;
@@ -316,7 +305,7 @@ async function capture({ filter, signal, onBatch }: CaptureRequest, { directory 
   if (answer.kind !== 'answered' || answer.value.network === null) return false;
   const socket = connect({ path: serviceSocket(directory) }).on('error', () => undefined);
   const value = { ...filter, network: filter.network === inventoryNetwork ? '' : filter.network };
-  socket.write(encodeMessage({ protocol: protocolNumber, name: 'capture', value }));
+  socket.write(encodeMessage({ protocol: serviceBuild(), name: 'capture', value }));
   readBatches(socket, onBatch);
   // The switch answers with the rest of its backlog and the last count of dropped frames.
   const stop = (): void => {

@@ -3,13 +3,11 @@ import type { ChildProcess } from 'node:child_process';
 import { closeSync, fstatSync, readSync } from 'node:fs';
 import { basename } from 'node:path';
 import { stderrTail } from '../../core/base/text.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
+import { ok, type Result } from '../../core/errors/result.ts';
 import type { FailedCommand } from '../../core/state/step-status.ts';
-import { poll } from './poll.ts';
 import { openPrivateLog } from './runtime-files.ts';
 import { spawnInOwnScope } from './scope.ts';
 
-const launchTimeoutMs = 30_000;
 const maxStderrBytes = 64 * 1024;
 
 export interface SpawnedProgram {
@@ -107,21 +105,6 @@ function readTail(log: number, from: number): string {
   const bytes = Buffer.alloc(Math.max(0, size - start));
   const bytesRead = readSync(log, bytes, 0, bytes.length, start);
   return stderrTail(bytes.toString('utf8', 0, bytesRead));
-}
-
-/** Starts a lab's service, and repeats `ask` until it is answered. */
-export async function launchService(program: SpawnedProgram, ask: () => Promise<unknown>): Promise<Result<void>> {
-  const spawned = spawnDetached(program);
-  if (!spawned.ok) return spawned;
-  const child = spawned.value;
-  try {
-    if (await poll(ask, launchTimeoutMs, () => child.exit() === null)) return ok(undefined);
-    const command = { ...failedCommand(program, child), name: 'lab service' };
-    child.kill();
-    return fail(failure('command_failed', { command }));
-  } finally {
-    child.release();
-  }
 }
 
 /** Describes a child that exited or, if it is still running, did not become ready in time. */

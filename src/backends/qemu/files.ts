@@ -1,6 +1,6 @@
 // The QEMU backend's host dependencies and its helpers for caches and image files.
 import { accessSync, constants } from 'node:fs';
-import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { succeeds } from '../../core/base/primitives.ts';
 import type { Processes, Programs } from '../../ports/host.ts';
@@ -62,16 +62,6 @@ export function lockedImage(filename: string, { platform }: Pick<QemuHost, 'plat
 export function withoutBacking(filename: string, driver: 'qcow2' | 'raw'): string {
   const file = { driver: 'file', filename, locking: 'on' };
   return `json:${JSON.stringify({ driver, file, ...(driver === 'qcow2' && { backing: null }) })}`;
-}
-
-/** Flushes a file or directory to disk. Throws the system error. */
-export async function syncPath(path: string): Promise<void> {
-  const handle = await open(path, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }
 
 export function isReadable(path: string): boolean {

@@ -6,11 +6,12 @@ import type { WatcherConfig, WatcherReport } from '../../ports/shares.ts';
 import type { RelayConfig, RelayState } from './relay.ts';
 import type { PortFilter, SwitchState } from './switch.ts';
 
-/**
- * A service can outlive an upgrade of Paddock. It ignores a request with another number, and `up` replaces it. Increase the
- * number with every change to the calls, to the uplinks or to what the service does, which includes an edit of `packageHosts`.
- */
-export const protocolNumber = 2;
+declare const PADDOCK_SERVICE_BUILD: string;
+
+/** The hash of the service's bundles, which the build inserts. A service ignores the requests of every other build. */
+export function serviceBuild(): string {
+  return PADDOCK_SERVICE_BUILD;
+}
 
 /** Precedes the socket on the service's command line. The pair identifies the process. */
 export const serviceFlag = '--paddock-service';
@@ -73,9 +74,9 @@ export interface Calls {
 export type RequestOf<Name extends keyof Calls> = Parameters<Calls[Name]>[0];
 export type ResultOf<Name extends keyof Calls> = Awaited<ReturnType<Calls[Name]>>;
 
-/** The socket is private, so a message with this protocol's number comes from this code and needs no further check. */
+/** The socket is private, so a message with this build's hash comes from this code and needs no further check. */
 export interface Message {
-  readonly protocol: number;
+  readonly protocol: string;
   readonly name?: keyof Calls;
   /** The request or the result. */
   readonly value?: unknown;

@@ -4,7 +4,7 @@ import { existsSync, lstatSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { attempt } from '../../core/base/primitives.ts';
-import { type Message, protocolNumber, serviceFlag } from '../service-protocol/calls.ts';
+import { type Message, serviceBuild, serviceFlag } from '../service-protocol/calls.ts';
 import { encodeMessage, readMessage } from '../service-protocol/messages.ts';
 import { Service } from './calls.ts';
 import { logException, messageOf } from './common/problem-log.ts';
@@ -29,7 +29,7 @@ function serve(path: string): void {
     // The command may have more for a service that it has found.
     remainingTicks = Math.max(remainingTicks, maxIdleTicks);
     const reply: Omit<Message, 'protocol'> = await Promise.resolve()
-      .then((): unknown => (protocol === protocolNumber && name ? service[name](value as never, client) : undefined))
+      .then((): unknown => (protocol === serviceBuild() && name ? service[name](value as never, client) : undefined))
       .then(
         (result) => ({ value: result }),
         (error: unknown) => {
@@ -38,7 +38,7 @@ function serve(path: string): void {
         },
       );
     if (name === 'capture' && reply.value === null) return;
-    client.end(encodeMessage({ protocol: protocolNumber, ...reply }));
+    client.end(encodeMessage({ protocol: serviceBuild(), ...reply }));
     if (name === 'exitIfUnused' && reply.value === true) exit();
   };
   const listen = (): Server =>

@@ -1,11 +1,10 @@
 // Assembles the share servers. The contract of each method is documented in ports/shares.ts.
 import { runIfLockHeld } from '../../core/state/permits.ts';
+import { isInGitDirectory } from '../../host/git/directories.ts';
 import type { ShareServers } from '../../ports/shares.ts';
 import type { QemuHost } from '../qemu/files.ts';
-import { isInGitDirectory } from '../../host/git/directories.ts';
-import { findShareProcesses, launchShareServer, stopShareServers } from './virtiofsd.ts';
-import { isCachingCommand } from './virtiofsd-args.ts';
 import { findShareServer } from './virtiofsd-probe.ts';
+import { findShareProcesses, launchShareServer, stopShareServers } from './virtiofsd.ts';
 
 export function createShareServers(host: QemuHost): ShareServers {
   return {
@@ -21,7 +20,6 @@ export function createShareServers(host: QemuHost): ShareServers {
           ({ path, writer }) =>
             writer !== undefined && !/\/[12]$/u.test(writer) && !/\.fs\d+\.pid$| \(deleted\)$/u.test(path),
         ),
-    isCaching: isCachingCommand,
     isInGitDirectory,
   };
 }

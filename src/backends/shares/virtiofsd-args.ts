@@ -81,10 +81,6 @@ function cacheOptions({ server, cache }: ShareProcess): readonly string[] {
   return usesFileHandles(server) ? ['--inode-file-handles=prefer'] : [];
 }
 
-export function isCachingCommand(argv: readonly string[]): boolean {
-  return !argv.includes('--cache=never') && !argv.includes('cache=none');
-}
-
 /** In a sandbox, the server sees the host user as ID 0. An ordinary user has one ID, so every guest user writes as it. */
 function translateOptions({ asRoot, sandbox, user }: ShareServer, login: LoginIds): readonly string[] {
   const own = sandbox.kind === 'none' ? user : rootIds;

@@ -1,6 +1,6 @@
 // Errors from QEMU and qemu-img: the fields and the message of each reason code.
-import { stallCause, describeStall, describeHalt, type Halt, type KvmProblem, kvmRemedies } from '../spec/vm.ts';
 import type { UnfinishedChange } from '../plan/conflicts.ts';
+import { stallCause, describeStall, describeHalt, type Halt, type KvmProblem, kvmRemedies } from '../spec/vm.ts';
 import type { RegistrationStatus } from '../state/model.ts';
 import type { FailedCommand } from '../state/step-status.ts';
 import { type CommandFormatter, defineError } from './classes.ts';
@@ -204,17 +204,17 @@ export const qemuTexts = {
   service_outdated: defineError({
     class: 'conflict',
     message: (_, run) =>
-      `the lab's service is of another release. To replace it, which ends the lab's open shells and connections, run ${run(['up'])}`,
+      `the lab's service is of another build of Paddock. To replace it, which ends the lab's open shells and connections, run ${run(['up'])}. ${run(['stop'])} also ends it`,
     next: () => [['up']],
-    explanation: "Another release of Paddock started the lab's service. Run paddock up to replace it.",
+    explanation: "Another build of Paddock started the lab's service. Run paddock up to replace it, or paddock stop.",
   }),
-  network_outdated: defineError<{ nodes: readonly string[] }>({
+  network_outdated: defineError({
     class: 'conflict',
-    message: (f, run) =>
-      `these nodes were started by Paddock 0.2 or earlier, and need a restart: ${f.nodes.join(', ')}. Run ${run(['stop'])}, then ${run(['start'])}`,
+    message: (_, run) =>
+      `Paddock 0.11 or earlier started the lab's running nodes. Run ${run(['stop'])}, then ${run(['start'])}`,
     next: () => [['stop']],
     explanation:
-      'Nodes that Paddock 0.2 or earlier started cannot get new peers or forwards. Run paddock stop, then paddock start.',
+      'Nodes that Paddock 0.11 or earlier started can only be stopped or deleted. Run paddock stop, then paddock start.',
   }),
   faults_need_switch: defineError({
     class: 'conflict',

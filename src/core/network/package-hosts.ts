@@ -8,8 +8,6 @@
 //
 // `mirror.*` and `mirrors.*` are the exception: they match under any domain except those of well-known object stores.
 // Registries also accept uploads.
-//
-// A running switch keeps its copy of the list, so increase its `protocolNumber` after an edit.
 
 interface PackageHosts {
   /** The distribution or registry. */

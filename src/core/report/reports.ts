@@ -75,7 +75,7 @@ export interface HostLinkStatus {
 }
 
 export interface SwitchStatus {
-  readonly state: 'running' | 'not_running' | 'unresponsive';
+  readonly state: 'running' | 'not_running' | 'unresponsive' | 'outdated';
   readonly pid: number | null;
   /** Running nodes that are not known to be connected with their current faults. */
   readonly pending: readonly string[];

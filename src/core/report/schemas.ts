@@ -91,9 +91,6 @@ export const validateDocumentSchema = z.strictObject({
   skipped: z.array(z.strictObject({ name: z.string(), address: z.string() })),
   notices: noticesSchema,
   missingImages: missingImagesSchema,
-  notSupportedYet: z
-    .array(z.strictObject({ variable: z.string(), nodes: z.array(z.string()) }))
-    .describe('Always empty'),
 });
 
 export type ValidateDocument = Infer<typeof validateDocumentSchema>;

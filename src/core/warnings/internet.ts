@@ -56,11 +56,6 @@ export const internetWarningTexts = {
       `the state has vm_internet: false, but this VM runs with internet access. To close it, run ${run(['restart', f.node])}`,
     'The state has vm_internet: false, but the running VM has internet access. To close the node, run paddock restart NODE.',
   ),
-  host_unfiltered: defineWarning<OnNode>(
-    (f, run) =>
-      `this VM has run since before an upgrade, so it still reaches the host's private services. To close them, run ${run(['restart', f.node])}`,
-    "A VM gets the filter for the host's loopback interface and for link-local addresses when it starts. List the ports that the node needs in vm_host_ports, run up, and restart the node.",
-  ),
   node_opened: defineWarning(
     () => 'the node was closed and gets internet access, because its vm_internet in the manifest has changed',
     'A closed node gets internet access, because its vm_internet in the manifest has changed. If that is a mistake, restore the variable and run paddock plan.',

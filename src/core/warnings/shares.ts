@@ -48,11 +48,6 @@ export const shareWarningTexts = {
       `shares: the login user has the IDs ${f.uid}:${f.gid}, which are not mapped to yours yet. To map them, run ${run(['restart', f.node])}`,
     "The share's server does not map the login user's current IDs to yours. To map them, run paddock restart NODE.",
   ),
-  share_cached: defineWarning<OnNode>(
-    (f, run) =>
-      `shares: the node was started with a cache that can hide host edits, so Git in the node can lose commits. To end that, run ${run(['restart', f.node])}`,
-    'The node was started with a cache that can hide host edits from a running program, also in a Git directory. Run paddock restart NODE.',
-  ),
   share_open_file_limit: defineWarning<LowLimit | NearLimit>((f, run) => {
     if (!('nodes' in f))
       return `share ${f.guest}: its server on the host holds ${f.open} of ${f.limit} open files. Near that limit the guest gets "Too many open files". ${raiseLimit(f.limit)}, and then ${run(['restart', f.node])}`;

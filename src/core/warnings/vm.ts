@@ -72,7 +72,7 @@ export const vmWarningTexts = {
   ),
   relay_replaced: defineWarning(
     () =>
-      "the lab's service had ended or was of another release, and was started again. Open shells, and connections through the lab's forwards and gateway, have ended",
+      "the lab's service had ended or was of another build, and was started again. Open shells, and connections through the lab's forwards and gateway, have ended",
     "Paddock started the process that serves the lab's networks, forwards and file events again. The nodes kept running, but clients must connect again.",
   ),
   service_problem: defineWarning(

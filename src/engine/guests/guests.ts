@@ -20,6 +20,7 @@ import type { VmTarget } from '../../ports/backend.ts';
 import type { GuestTarget } from '../../ports/guest.ts';
 import type { Layout } from '../../ports/state.ts';
 import { sendGitSettings } from '../checkouts/copy.ts';
+import { requiresStop } from '../inspect/network.ts';
 import { type BestEffortState, readBestEffortState, registrationStatus } from '../inspect/state.ts';
 import { observeNodes, observePatiently, warnIfMonitorUnavailable } from '../inspect/vms.ts';
 import { sshEndpoint, vmTarget } from '../runtime/context.ts';
@@ -79,7 +80,8 @@ export async function findGuest(
   if (!found.ok) return found;
   const failures = vmRefusals(found.value, 'login');
   if (failures.length > 0) return fail(...failures);
-  await prepareLogins(ports, found.value.state, [found.value.record], query.signal);
+  const prepared = await prepareLogins(ports, found.value.state, [found.value.record], query.signal);
+  if (!prepared.ok) return prepared;
   return sessionEndpoint(ports, found.value.lab, found.value.record, query.signal);
 }
 
@@ -177,23 +179,27 @@ export async function findGuests(
     return vmRefusals({ ...lab.value, record, registration, evidence: evidence.get(record.uuid) }, 'login');
   });
   if (failures.length > 0) return fail(...failures);
-  await prepareLogins(ports, lab.value.state, records, query.signal);
+  const prepared = await prepareLogins(ports, lab.value.state, records, query.signal);
+  if (!prepared.ok) return prepared;
   return all(await Promise.all(records.map((record) => sessionEndpoint(ports, lab.value.lab, record, query.signal))));
 }
 
-/** Starts the lab's service if it has ended, and does the work that `--no-wait` has skipped. A failure only warns. */
+/** Starts the lab's service if it has ended, and does the work that `--no-wait` has skipped. Fails only if the lab must be stopped. */
 export async function prepareLogins(
   ports: EnginePorts,
   state: LabState,
   records: readonly NodeRecord[],
   signal: AbortSignal,
-): Promise<void> {
-  if (records.length > 0)
-    warnAboutService(ports, await requireService(ports, state, { command: 'service', signal, outdated: 'keep' }));
+): Promise<Result<void>> {
+  if (records.length === 0) return ok(undefined);
+  const served = await requireService(ports, state, { command: 'service', signal });
+  if (requiresStop(served)) return served;
+  warnAboutService(ports, served);
   const due = records.filter(hasSkippedWork);
-  if (due.length === 0) return;
+  if (due.length === 0) return ok(undefined);
   const { finishWaking } = await import('../lifecycle/finish-waking.ts');
   await finishWaking(ports, state, due, signal);
+  return ok(undefined);
 }
 
 async function readLab(ports: EnginePorts, command: string): Promise<Result<ReadLab>> {

@@ -1,18 +1,24 @@
 // Read-only checks of the lab's networks.
+import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { appliedLab, namedAddresses } from '../../core/guest/setup.ts';
 import { gatewayAddress, hostAliasName } from '../../core/network/gateway.ts';
-import { hasInternet, isFiltered } from '../../core/spec/nics.ts';
-import { namesOf } from '../../core/spec/spec.ts';
-import { fail, failure, ok, type Result } from '../../core/errors/result.ts';
 import { hostDevice, hostDeviceState } from '../../core/network/host-link.ts';
 import type { HostLinkStatus, NetworkReport, SwitchStatus } from '../../core/report/reports.ts';
+import { hasInternet, isFiltered } from '../../core/spec/nics.ts';
+import { namesOf } from '../../core/spec/spec.ts';
 import type { LabRecord, LabState, NodeRecord } from '../../core/state/model.ts';
 import { activeFaults, linkConditions } from '../../core/state/network-faults.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import { recordedPower } from '../../core/state/power.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { labServerAddresses } from '../../core/state/server-addresses.ts';
-import type { HostRecords, SwitchConfig, SwitchMember, SwitchObservation } from '../../ports/network.ts';
+import type {
+  HostRecords,
+  ServiceObservation,
+  SwitchConfig,
+  SwitchMember,
+  SwitchObservation,
+} from '../../ports/network.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
 
@@ -61,13 +67,26 @@ export async function withEarlierHostLink(
   return host.ok && hostDeviceState(host.value, lab.envelope.subnet) !== 'missing' ? { ...lab, hostLink: true } : lab;
 }
 
-/** Refuses a lab with a running VM that the lab's service cannot serve. */
-export function checkTransport(
-  { layout, labSwitch }: Pick<EnginePorts, 'layout' | 'labSwitch'>,
-  instances: readonly NodeRecord[],
+/** Fails if these VMs, or the processes that serve them, are of another build. */
+export function requireOwnProcesses(
+  ports: Pick<EnginePorts, 'layout' | 'labSwitch'>,
+  records: readonly NodeRecord[],
+  service: ServiceObservation,
 ): Result<void> {
-  const nodes = instances.filter((record) => labSwitch.isOutdated(vmTarget(layout, record))).map(({ name }) => name);
-  return nodes.length === 0 ? ok(undefined) : fail(failure('network_outdated', { nodes }));
+  if (service.state === 'former' || hasOutdatedVm(ports, records)) return fail(failure('network_outdated', {}));
+  return service.state === 'outdated' ? fail(failure('service_outdated', {})) : ok(undefined);
+}
+
+export function hasOutdatedVm(
+  { layout, labSwitch }: Pick<EnginePorts, 'layout' | 'labSwitch'>,
+  records: readonly NodeRecord[],
+): boolean {
+  return records.some((record) => labSwitch.isOutdated(vmTarget(layout, record)));
+}
+
+/** True if only stopping the lab overcomes the failure. */
+export function requiresStop(result: Result<unknown>): boolean {
+  return !result.ok && result.failures.some(({ reason }) => reason === 'network_outdated');
 }
 
 export function switchConfig({ layout }: Pick<EnginePorts, 'layout'>, state: LabState): SwitchConfig {

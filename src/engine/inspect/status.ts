@@ -28,7 +28,7 @@ import { labPaths } from '../../core/state/paths.ts';
 import { settledPower } from '../../core/state/power.ts';
 import { activeForwards, formatForward, nonCurrentInstances, recordedState } from '../../core/state/queries.ts';
 import { resizeProgress } from '../../core/state/resize.ts';
-import type { Warning } from '../../core/warnings/catalog.ts';
+import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { VmInfo } from '../../ports/backend.ts';
 import { findWork } from '../checkouts/work.ts';
 import { vmTarget } from '../runtime/context.ts';
@@ -38,7 +38,7 @@ import { autoForwards, forwardCondition, forwardWarnings } from './forwards.ts';
 import type { GuestProbeOptions } from './guests.ts';
 import { checkHealth } from './health.ts';
 import { layerWarnings } from './layers.ts';
-import { inspectNetwork } from './network.ts';
+import { hasOutdatedVm, inspectNetwork, requireOwnProcesses } from './network.ts';
 import { findOrphanedDisks, findOrphanedNodes, readStateOrLastValid, scanNodeDirectories } from './orphans.ts';
 import { type BestEffortState, readBestEffortState } from './state.ts';
 import { observeNodes, openVmWarnings, shareWarnings } from './vms.ts';
@@ -300,15 +300,17 @@ async function nodeWarnings(
       ? []
       : [...destructionWarnings(record), ...recreateWarnings(state, record.name)]),
     ...(evidence.kind === 'running' ? await shareWarnings(ports, instance) : []),
-    ...(evidence.kind === 'running' && state?.operation === null ? await closedForwards(ports, instance) : []),
+    ...(evidence.kind === 'running' && state?.operation === null ? await serviceWarnings(ports, instance) : []),
     ...(evidence.kind === 'running' ? await forwardCondition(ports, instance) : []),
   ];
 }
 
-/** The relay of another release cannot be asked, and is assumed to work. */
-async function closedForwards(ports: EnginePorts, record: NodeRecord): Promise<readonly Warning[]> {
-  const warnings = await forwardWarnings(ports, record);
-  return warnings.length > 0 && (await ports.labService.inspect()).state === 'outdated' ? [] : warnings;
+/** The relay of another build cannot be asked, so its forwards only seem to be closed. */
+async function serviceWarnings(ports: EnginePorts, record: NodeRecord): Promise<readonly Warning[]> {
+  const closed = await forwardWarnings(ports, record);
+  if (closed.length === 0 && !hasOutdatedVm(ports, [record])) return [];
+  const own = requireOwnProcesses(ports, [record], await ports.labService.inspect());
+  return own.ok ? closed : [warning('service_problem', { causes: own.failures })];
 }
 
 /** Unfinished work needs no warning while the command that started it is still running. */

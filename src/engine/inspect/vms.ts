@@ -4,7 +4,7 @@ import type { NodeName, Uuid } from '../../core/base/primitives.ts';
 import { fail, ok, type Result } from '../../core/errors/result.ts';
 import { vmRefusals, type VmWork } from '../../core/plan/vm-conditions.ts';
 import { type Evidence, findMonitorProblem } from '../../core/recovery/evidence.ts';
-import { hasInternet, isFiltered } from '../../core/spec/nics.ts';
+import { hasInternet } from '../../core/spec/nics.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { ProcessIdentity } from '../../core/state/process-identity.ts';
 import { findInstance, type InstanceRef } from '../../core/state/queries.ts';
@@ -14,14 +14,13 @@ import type { Clock } from '../../ports/host.ts';
 import type { StateStore } from '../../ports/state.ts';
 import { vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { findDeletedDisks, deletedDiskWarnings } from './disks.ts';
 import {
-  oldCacheWarnings,
   openFileWarnings,
   replacedSourceWarnings,
   shareServerWarnings,
   staleMappingWarnings,
 } from '../shares/inspect.ts';
+import { findDeletedDisks, deletedDiskWarnings } from './disks.ts';
 
 const maxParallelProbes = 32;
 const maxProbeAttempts = 3;
@@ -96,11 +95,11 @@ export async function runningVmWarnings(ports: EnginePorts, record: NodeRecord):
   ];
 }
 
-/** Reads the VM's command line. The VM may predate an upgrade, or the state may have been restored from a copy. */
+/** Reads the VM's command line. The state may have been restored from a copy. */
 export function openVmWarnings({ hypervisor }: EnginePorts, { spec, ...record }: NodeRecord): readonly Warning[] {
-  if (hasInternet(spec) && !isFiltered(spec, record.labSettings.runtime)) return [];
+  if (hasInternet(spec)) return [];
   const isOpen = hypervisor.listVms(record.process?.pid).some((vm) => vm.uuid === record.uuid && !vm.isRestricted);
-  return isOpen ? [warning(hasInternet(spec) ? 'host_unfiltered' : 'closed_node_open', { node: record.name })] : [];
+  return isOpen ? [warning('closed_node_open', { node: record.name })] : [];
 }
 
 export async function shareWarnings(ports: EnginePorts, record: NodeRecord): Promise<readonly Warning[]> {
@@ -111,7 +110,6 @@ export async function shareWarnings(ports: EnginePorts, record: NodeRecord): Pro
     : [
         ...(await replacedSourceWarnings(ports, record)),
         ...staleMappingWarnings(record),
-        ...oldCacheWarnings(ports, record),
         ...openFileWarnings(ports, record),
       ];
 }

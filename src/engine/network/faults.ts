@@ -13,7 +13,7 @@ import {
   type NetworkFault,
   updateFaults,
 } from '../../core/state/network-faults.ts';
-import { checkTransport, switchConfig } from '../inspect/network.ts';
+import { switchConfig } from '../inspect/network.ts';
 import { withLock } from '../runtime/lock.ts';
 import { verifyState } from '../runtime/mutation.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
@@ -96,8 +96,6 @@ function planFaults(ports: EnginePorts, state: LabState | null, change: FaultCha
   if (change.kind === 'heal') return ok(healFaults(faults, { nodes: names, network }, members));
   if (lab.runtime.network === 'bridge' && (network ?? inventoryNetwork) === inventoryNetwork)
     return fail(failure('faults_need_switch', {}));
-  const reachable = checkTransport(ports, existing);
-  if (!reachable.ok) return reachable;
   const attached = members.get(network ?? inventoryNetwork) ?? [];
   const where = network === undefined ? 'the lab' : `network ${network}`;
   // A group may have members that are not on the network.

@@ -7,7 +7,7 @@ import type { SwitchObservation } from '../../ports/network.ts';
 import { switchConfig } from '../inspect/network.ts';
 import { type LockRequest, withLock } from '../runtime/lock.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { requireService, resetLostConnections } from '../runtime/service-repair.ts';
+import { repairService, resetLostConnections } from '../runtime/service-repair.ts';
 
 /**
  * Runs a command that leaves nodes running, and adds repairs of the switch to its report. The first repair precedes the
@@ -55,8 +55,7 @@ interface Repair {
 export async function repairSwitch(ports: EnginePorts, request: LockRequest): Promise<Result<Repair>> {
   const state = await readState(ports);
   const before = await inspectSwitch(ports, state);
-  const served =
-    state === null ? ok(undefined) : await requireService(ports, state, { ...request, outdated: 'replace' });
+  const served = state === null ? ok(undefined) : await repairService(ports, state, request);
   if (!served.ok) return served;
   const broken = before?.pending ?? [];
   const hadNoGateway = before?.gateway?.connected === false ? before.gateway.nodes : [];

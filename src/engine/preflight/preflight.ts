@@ -1,10 +1,10 @@
 // Checks the host before a command stops, deletes or creates anything. Changes nothing.
 import { fail, failure, type Failure, ok, type Result } from '../../core/errors/result.ts';
+import { includesFromOutside } from '../../core/guest/cloud-init.ts';
 import { catalogFirmware, findCatalogImage } from '../../core/image/catalog.ts';
 import { checkBridge } from '../../core/network/bridge.ts';
-import { includesFromOutside } from '../../core/guest/cloud-init.ts';
-import { hasInternet, isFiltered } from '../../core/spec/nics.ts';
 import { shareOverlaps } from '../../core/shares/model.ts';
+import { hasInternet, isFiltered } from '../../core/spec/nics.ts';
 import type { NodeSpec } from '../../core/spec/spec.ts';
 import { chooseFirmware } from '../../core/spec/vm.ts';
 import { recordedPower } from '../../core/state/power.ts';
@@ -12,13 +12,12 @@ import { observedSpec, requestedSpec } from '../../core/state/resize.ts';
 import { type Warning, warning } from '../../core/warnings/catalog.ts';
 import type { SelectedAccelerator } from '../../ports/backend.ts';
 import { firmwareMissing, selectFirmware } from '../inspect/firmware.ts';
-import { checkTransport } from '../inspect/network.ts';
-import { identifyShareSource, type SourcePorts } from '../shares/inspect.ts';
 import type { HostPreflight } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
+import { identifyShareSource, type SourcePorts } from '../shares/inspect.ts';
+import { checkShareTransport } from '../shares/preflight.ts';
 import type { Check, PlanCheckPorts, PreflightRequest, PreflightResult } from './findings.ts';
 import { checkImageChoice, findBaseImages, findImages } from './images.ts';
-import { checkShareTransport } from '../shares/preflight.ts';
 import { checkDisks, checkFiles, checkRetainedDisks, checkRetainedFiles, checkSpace } from './storage.ts';
 
 /** Runs all checks in parallel and returns every failure at once. */
@@ -152,16 +151,6 @@ const checkPorts: Check = {
   run: (_ports, { portConflicts }) => Promise.resolve(portConflicts),
 };
 
-const checkPrivateNetwork: Check = {
-  name: 'private network',
-  needs: 'a usable transport for the private network',
-  inPlan: false,
-  run: (ports, needs) => {
-    const checked = checkTransport(ports, specsToLaunch(needs).length > 0 ? needs.instances : []);
-    return Promise.resolve(checked.ok ? [] : checked.failures);
-  },
-};
-
 const checkSockets: Check = {
   name: 'socket paths',
   needs: 'socket paths within the length limit of the kernel',
@@ -293,7 +282,6 @@ export const checks: readonly Check[] = [
   checkMemory,
   checkNameServer,
   checkPorts,
-  checkPrivateNetwork,
   checkHostBridge,
   checkSockets,
   checkFirmware,

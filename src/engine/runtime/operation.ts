@@ -13,14 +13,7 @@ import {
 } from '../../core/state/operations.ts';
 import { labSnapshots, restorableNodes } from '../../core/state/snapshots.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import type { OperationInputs } from './context.ts';
-import type { NodeStep, NodeRun } from './effects.ts';
-import type { Transition, StateSession } from './state-session.ts';
-import { defaultParallel } from './parallel.ts';
-import type { EnginePorts, RunOptions } from './ports.ts';
-import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
-import { updateGateway, warnAboutBypass } from './server-addresses.ts';
-import { restoreService } from './service-repair.ts';
+import { requiresStop } from '../inspect/network.ts';
 import {
   awaitAutoPorts,
   claimHostPorts,
@@ -29,6 +22,14 @@ import {
   startWatchers,
   stopUnusedWatchers,
 } from '../shares/watchers.ts';
+import type { OperationInputs } from './context.ts';
+import type { NodeStep, NodeRun } from './effects.ts';
+import { defaultParallel } from './parallel.ts';
+import type { EnginePorts, RunOptions } from './ports.ts';
+import { runSchedule, type Phase, stepsOf } from './scheduler.ts';
+import { updateGateway, warnAboutBypass } from './server-addresses.ts';
+import { restoreService } from './service-repair.ts';
+import type { Transition, StateSession } from './state-session.ts';
 
 export interface OperationPlan {
   /** What the state records about the command. */
@@ -81,12 +82,13 @@ export async function executeOperation(
     steps: plan.steps ?? phases.filter(({ isAdded }) => isAdded !== true).flatMap(stepsOf),
   });
   // A failure must not keep a node from being stopped. The step that needs the service reports it.
-  await restoreService(ports, session);
+  const served = await restoreService(ports, session);
+  const isRefused = requiresStop(served) && !['stop', 'destroy', 'purge'].includes(header.command);
   const servedAt = ports.clock.now();
-  const held = await holdWatchers(ports, before, operation);
+  const held = isRefused ? served : await holdWatchers(ports, before, operation);
   const opened = held.ok ? await open(ports, session, plan, operation) : held;
   if (!opened.ok) {
-    await startWatchers(ports, before);
+    if (!isRefused) await startWatchers(ports, before);
     await session.release();
     return markNothingChanged(opened);
   }

@@ -10,7 +10,7 @@ import { isParked, recordedPower } from '../../core/state/power.ts';
 import { warning } from '../../core/warnings/catalog.ts';
 import { askGuest } from '../inspect/ask-guest.ts';
 import { forwardWarnings, recordedForwards } from '../inspect/forwards.ts';
-import { switchConfig } from '../inspect/network.ts';
+import { requireOwnProcesses, requiresStop, switchConfig } from '../inspect/network.ts';
 import { awaitAutoPorts, reportMovedPorts, startWatchers, warnAboutService } from '../shares/watchers.ts';
 import { guestTarget, macOf, vmTarget } from './context.ts';
 import { type LockRequest, withLock } from './lock.ts';
@@ -31,8 +31,7 @@ export async function reviveService(ports: EnginePorts, signal: AbortSignal): Pr
   if (!read.ok || read.value === null) return;
   const state = read.value;
   const lock = classifyFence(state.fence, (owner) => ports.processes.checkLiveness(owner));
-  if (lock.kind === 'free')
-    warnAboutService(ports, await requireService(ports, state, { command: 'service', signal, outdated: 'keep' }));
+  if (lock.kind === 'free') warnAboutService(ports, await requireService(ports, state, { command: 'service', signal }));
   if (lock.kind !== 'held' || lock.owner.identity.pid !== ports.processes.self().pid) return;
   const stillOwned = async (): Promise<Result<void>> => {
     const current = await ports.store.read();
@@ -40,34 +39,45 @@ export async function reviveService(ports: EnginePorts, signal: AbortSignal): Pr
     const isOwned = current.value !== null && holdsFence(current.value, lock.owner.token);
     return isOwned ? ok(undefined) : fail(failure('fenced', { epoch: current.value?.fence.epoch ?? 0 }));
   };
-  if (await needsRepair(ports, state, 'keep'))
-    warnAboutService(ports, await restoreService(ports, { state, stillOwned }));
+  warnAboutService(ports, await restoreOwnService(ports, state, () => restoreService(ports, { state, stillOwned })));
 }
 
 /**
- * For a command that does not hold the lock, and takes it only if the service needs a repair. With `keep`, the processes of
- * another release stay, because they may carry the user's sessions.
+ * For a command that changes nothing, and takes the lock only if the service needs a repair. It fails with a service of
+ * another build, which may carry the user's sessions.
  */
-export async function requireService(
-  ports: EnginePorts,
-  state: LabState,
-  { outdated, ...request }: LockRequest & { readonly outdated: 'keep' | 'replace' },
-): Promise<Result<void>> {
-  if (!(await needsRepair(ports, state, outdated))) return ok(undefined);
+export function requireService(ports: EnginePorts, state: LabState, request: LockRequest): Promise<Result<void>> {
+  return restoreOwnService(ports, state, () => withLock(ports, request, (session) => restoreService(ports, session)));
+}
+
+/** Like `requireService`, for a command that changes the lab. It replaces a service of another build. */
+export async function repairService(ports: EnginePorts, state: LabState, request: LockRequest): Promise<Result<void>> {
+  const required = await requireService(ports, state, request);
+  if (required.ok || required.failures.every(({ reason }) => reason !== 'service_outdated')) return required;
   return withLock(ports, request, (session) => restoreService(ports, session));
 }
 
-async function needsRepair(ports: EnginePorts, state: LabState, outdated: 'keep' | 'replace'): Promise<boolean> {
+async function restoreOwnService(
+  ports: EnginePorts,
+  state: LabState,
+  restore: () => Promise<Result<void>>,
+): Promise<Result<void>> {
   const lapse = await findLapse(ports, state);
+  if (!lapse.ok) return lapse;
   // An open operation starts what its own nodes need.
-  if (lapse === 'incomplete') return state.operation?.status !== 'open';
-  return lapse === 'outdated' ? outdated === 'replace' : lapse !== null;
+  const isDue = lapse.value === 'ended' || (lapse.value === 'incomplete' && state.operation?.status !== 'open');
+  return isDue ? restore() : ok(undefined);
 }
 
-/** Does nothing if the service is complete. A node that cannot be served only gets a warning, so that it can still be stopped. */
+/**
+ * Does nothing if the service is complete, and replaces one of another build. A node that cannot be served only gets a
+ * warning, so that it can still be stopped.
+ */
 export async function restoreService(ports: EnginePorts, session: HeldLock): Promise<Result<void>> {
   const { state } = session;
-  if ((await findLapse(ports, state)) === null) return ok(undefined);
+  const lapse = await findLapse(ports, state);
+  if (lapse.ok && lapse.value === null) return ok(undefined);
+  if (!lapse.ok && requiresStop(lapse)) return lapse;
   const startedAt = ports.clock.now();
   const started = await ports.labService.start(session);
   if (!started.ok) return started;
@@ -108,11 +118,16 @@ export async function resetLostConnections(
   await Promise.all(records.map(reset));
 }
 
-/** Null if the running nodes have all that they need from the service, or if nothing can reach them. */
-async function findLapse(ports: EnginePorts, state: LabState): Promise<'ended' | 'outdated' | 'incomplete' | null> {
+/**
+ * Null if the running nodes have all that they need from the service, or if nothing can reach them. Fails like
+ * `requireOwnProcesses`.
+ */
+async function findLapse(ports: EnginePorts, state: LabState): Promise<Result<'ended' | 'incomplete' | null>> {
   const running = runningNodes(ports, state);
-  if (running.length === 0) return null;
+  if (running.length === 0) return ok(null);
   const service = await ports.labService.inspect();
+  const own = requireOwnProcesses(ports, running, service);
+  if (!own.ok) return own;
   const served = service.state === 'running' ? service : null;
   const lacksPart = async (record: NodeRecord): Promise<boolean> => {
     const usesSwitch = record.labSettings.runtime.network !== 'bridge';
@@ -121,17 +136,9 @@ async function findLapse(ports: EnginePorts, state: LabState): Promise<'ended' |
     return served?.relayed.includes(record.uuid) !== true && (await forwardWarnings(ports, record)).length > 0;
   };
   const lacking = await Promise.all(running.map(lacksPart));
-  if (
-    (
-      await reachableNodes(
-        ports,
-        running.filter((_, index) => lacking[index]),
-      )
-    ).length === 0
-  )
-    return null;
-  if (service.state === 'running') return 'incomplete';
-  return service.state === 'outdated' ? 'outdated' : 'ended';
+  const unserved = running.filter((_, index) => lacking[index]);
+  if ((await reachableNodes(ports, unserved)).length === 0) return ok(null);
+  return ok(service.state === 'running' ? 'incomplete' : 'ended');
 }
 
 function runningNodes({ processes }: EnginePorts, { nodes }: LabState): readonly NodeRecord[] {

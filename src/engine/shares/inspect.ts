@@ -6,10 +6,7 @@ import type { WorkdirShare } from '../../core/guest/workdir.ts';
 import { findCatalogImage, lacksShareTransport } from '../../core/image/catalog.ts';
 import { shortImageName } from '../../core/image/selector.ts';
 import { wasNeverStarted } from '../../core/plan/step-sequences.ts';
-import type { ShareTransport } from '../../core/spec/devices.ts';
-import { isWorkdir, type WithSessions } from '../../core/spec/sessions.ts';
 import { canEnforceReadOnly, lacksHostIds, needsHostIds } from '../../core/shares/access.ts';
-import type { SharingNode } from '../../core/shares/semantics.ts';
 import {
   has9pShares,
   loginIds,
@@ -25,6 +22,9 @@ import {
   twinSlot,
   worktreeOf,
 } from '../../core/shares/model.ts';
+import type { SharingNode } from '../../core/shares/semantics.ts';
+import type { ShareTransport } from '../../core/spec/devices.ts';
+import { isWorkdir, type WithSessions } from '../../core/spec/sessions.ts';
 import type { NodeSpec, ShareSpec } from '../../core/spec/spec.ts';
 import type { NodeRecord } from '../../core/state/model.ts';
 import type { SavedMemory } from '../../core/state/saved-vm.ts';
@@ -123,20 +123,9 @@ export function staleMappingWarnings(record: NodeRecord): readonly Warning[] {
   return [warning('share_ids_not_mapped', { node: record.name, ...login })];
 }
 
-/**
- * Null unless the running server of a share lets its guest cache. `gitTag` is the mount tag of the same directory without
- * a cache, and null if the VM was started without that device.
- */
-export function runningCache(
-  { processes, shareServers }: Pick<EnginePorts, 'processes' | 'shareServers'>,
-  record: NodeRecord,
-  index: number,
-): { readonly gitTag: string | null } | null {
-  const twin = nodeServers(record).find(({ slot }) => slot === twinSlot(index));
-  if (twin !== undefined) return { gitTag: twin.tag };
-  // An earlier release may have started the server.
-  const argv = has9pShares(record) ? null : serverArgv(processes, record, index);
-  return argv !== null && shareServers.isCaching(argv) ? { gitTag: null } : null;
+/** The mount tag of a share's twin, which is the same directory without a cache. Null if the guest may not cache the share. */
+export function twinTag(record: NodeRecord, index: number): string | null {
+  return nodeServers(record).find(({ slot }) => slot === twinSlot(index))?.tag ?? null;
 }
 
 /** Null unless the recorded server is running. */
@@ -145,11 +134,6 @@ function serverArgv(processes: EnginePorts['processes'], record: NodeRecord, slo
   if (recorded === null || processes.checkLiveness(recorded) !== 'alive') return null;
   const server = processes.inspect(recorded.pid);
   return server.kind === 'present' ? server.argv : null;
-}
-
-export function oldCacheWarnings(ports: EnginePorts, record: NodeRecord): readonly Warning[] {
-  const lacksTwin = record.spec.shares.some((_share, index) => runningCache(ports, record, index)?.gitTag === null);
-  return lacksTwin ? [warning('share_cached', { node: record.name })] : [];
 }
 
 /** Says what follows from the IDs that a guest has just reported, unless its record already showed it. */

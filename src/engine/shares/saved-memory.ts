@@ -13,17 +13,11 @@ import type { NodeRecord } from '../../core/state/model.ts';
 import { labPaths } from '../../core/state/paths.ts';
 import type { SavedMemory, SavedShares } from '../../core/state/saved-vm.ts';
 import type { OpenFile } from '../../ports/host.ts';
+import { askGuest } from '../inspect/ask-guest.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { askGuest } from '../inspect/ask-guest.ts';
+import { imageHas9p, replacedSourceWarnings, twinTag, selectShareTransport, shareServerWarnings } from './inspect.ts';
 import { runShareScript } from './unmount-script.ts';
-import {
-  imageHas9p,
-  replacedSourceWarnings,
-  runningCache,
-  selectShareTransport,
-  shareServerWarnings,
-} from './inspect.ts';
 
 /** The exit status of a guest's check that has printed a finding. */
 const foundStatus = 3;
@@ -162,7 +156,7 @@ export async function settleShares(ports: EnginePorts, record: NodeRecord): Prom
   if (has9pShares(record)) return null;
   const target = guestTarget(record);
   if (!target.ok) return 'it has no SSH address';
-  const isCached = record.spec.shares.some((_share, index) => runningCache(ports, record, index) !== null);
+  const isCached = record.spec.shares.some((_share, index) => twinTag(record, index) !== null);
   const command = [...(await asRoot(ports, 'settle-shares')), isCached ? '1' : '0'];
   const { status, detail } = await askGuest(ports, target.value, { command });
   if (status === 0) return null;

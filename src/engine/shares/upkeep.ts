@@ -10,7 +10,7 @@ import type { UpkeepConfig } from '../../ports/shares.ts';
 import { askGuest } from '../inspect/ask-guest.ts';
 import { guestTarget, vmTarget } from '../runtime/context.ts';
 import type { EnginePorts } from '../runtime/ports.ts';
-import { runningCache, shareServerWarnings } from './inspect.ts';
+import { shareServerWarnings, twinTag } from './inspect.ts';
 
 /** A share whose server is stuck must not block the command for ever. */
 const timeoutSeconds = 120;
@@ -27,10 +27,9 @@ export async function prepareShares(
   if (record.spec.shares.length === 0 || !guest.ok) return null;
   const target = vmTarget(ports.layout, record);
   const config = { ...upkeepConfig(ports, record), login: guest.value };
-  // A watcher cannot refresh a Git directory that is cached, or see the edits on a Windows drive.
+  // A watcher cannot see the edits on a Windows drive.
   const canWatch = config.shares.every(
-    ({ host, isUsable, isCached, gitTag }) =>
-      isUsable && (!isCached || (gitTag !== null && !ports.resources.isOnWindowsDrive(host))),
+    ({ host, isUsable, isCached }) => isUsable && (!isCached || !ports.resources.isOnWindowsDrive(host)),
   );
   const asksWatcher = occasion === 'command' && hasWatchedShares(record.spec) && canWatch;
   const timer = setTimeout(() => {
@@ -68,15 +67,15 @@ export function upkeepConfig(ports: EnginePorts, record: NodeRecord): Omit<Upkee
   ];
   const polled = polledShares(record, ports.resources);
   const shares = record.spec.shares.map((share, index) => {
-    const cache = runningCache(ports, record, index);
+    const gitTag = twinTag(record, index);
     const identity = record.shareServers?.outputs[sourceOutput(index)];
     return {
       ...declaredShare(share, record.spec, polled),
       tag: shareTag((record.firstShareTag ?? 0) + index),
       identity: typeof identity === 'string' ? identity : null,
       isUsable: !unusable.includes(share.guest),
-      isCached: cache !== null,
-      gitTag: cache?.gitTag ?? null,
+      isCached: gitTag !== null,
+      gitTag,
     };
   });
   return { shares, gitEnvironment: ports.shareWatchers.gitEnvironment };

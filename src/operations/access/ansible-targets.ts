@@ -76,7 +76,8 @@ export async function findTargets(
       privateInterface: record.guestSetup.outputs.privateInterface ?? undefined,
     };
   });
-  await prepareLogins(ports, state, running, signal);
+  const prepared = await prepareLogins(ports, state, running, signal);
+  if (!prepared.ok) return prepared;
   const withoutFaults = running.filter((record) => vmRefusals({ record }, 'script').length === 0);
   await awaitClocks(Promise.all(withoutFaults.map((record) => catchUpClock(ports, record, { signal }))));
   return ok({

@@ -6,7 +6,7 @@ import { pcapFileHeader } from '../../core/network/pcap.ts';
 import { selectNodes } from '../../core/plan/desired.ts';
 import { inventoryNetwork } from '../../core/spec/nics.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import { checkTransport, switchConfig } from '../../engine/inspect/network.ts';
+import { hasOutdatedVm, switchConfig } from '../../engine/inspect/network.ts';
 import { withLock } from '../../engine/runtime/lock.ts';
 import { verifyState } from '../../engine/runtime/mutation.ts';
 import type { EnginePorts } from '../../engine/runtime/ports.ts';
@@ -84,8 +84,7 @@ async function resolveFilter(ports: EnginePorts, request: CaptureFilter): Promis
   if (networks.length === 0) return usageError(`${String(node)}: no NIC on network ${String(network)}`);
   if (lab.runtime.network === 'bridge' && networks.includes(inventoryNetwork))
     return fail(failure('switch_required', { command }));
-  const reachable = checkTransport(ports, existing);
-  if (!reachable.ok) return reachable;
+  if (hasOutdatedVm(ports, existing)) return fail(failure('network_outdated', {}));
   const isRunning = (await ports.labSwitch.inspect(switchConfig(ports, state))) !== null;
   return isRunning ? ok({ node, network }) : fail(failure('nothing_to_capture', {}));
 }

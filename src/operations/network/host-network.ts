@@ -17,7 +17,7 @@ import { ownedHostDevices, planHostDevice, planHostDeviceRemoval } from '../../c
 import { networkMembers } from '../../core/network/networks.ts';
 import { allInstances } from '../../core/state/queries.ts';
 import { warning } from '../../core/warnings/catalog.ts';
-import { checkTransport, inspectNetwork } from '../../engine/inspect/network.ts';
+import { hasOutdatedVm, inspectNetwork } from '../../engine/inspect/network.ts';
 import { status } from '../../engine/inspect/status.ts';
 import { setHostLink } from '../../engine/network/host-link.ts';
 import { failWithoutLab, verifyState } from '../../engine/runtime/mutation.ts';
@@ -56,8 +56,7 @@ export async function planConnect(ports: LabPorts): Promise<Result<HostChange>> 
   const lab = state.value?.lab ?? null;
   if (lab === null) return failWithoutLab(ports, command);
   if (lab.runtime.network === 'bridge') return fail(failure('switch_required', { command }));
-  const reachable = checkTransport(ports, Object.values(state.value?.nodes ?? {}));
-  if (!reachable.ok) return reachable;
+  if (hasOutdatedVm(ports, Object.values(state.value?.nodes ?? {}))) return fail(failure('network_outdated', {}));
   if (!host.value.canOpenTun) return fail(failure('tun_unusable', {}));
   const commands = planHostDevice(host.value, lab.envelope.subnet);
   if (!commands.ok) return withLabNames(ports, commands);

@@ -5,13 +5,14 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { stopShareServers } from '../../../src/backends/shares/virtiofsd.ts';
-import { protocolNumber } from '../../../src/backends/service-protocol/calls.ts';
-import { createLabService, releaseVm } from '../../../src/backends/service-client/supervisor.ts';
+import { serviceBuild } from '../../../src/backends/service-protocol/calls.ts';
 import { createShareWatchers } from '../../../src/backends/shares/watchers.ts';
 import { createLabSwitch } from '../../../src/backends/network/lab-switch.ts';
 import { ok } from '../../../src/core/errors/result.ts';
 import { createFakeProcesses, fakeIdentity } from '../../fakes/fake-processes.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
+import { releaseVm } from '../../../src/backends/service-client/vms.ts';
+import { createLabService } from '../../../src/backends/service-client/lab-service.ts';
 
 const pid = 4242;
 const lock = { stillOwned: async () => ok(undefined) };
@@ -60,7 +61,7 @@ async function standInService(reply: (name: string) => object | undefined = () =
   const server = createServer((client) =>
     client.on('data', (request) => {
       const answer = reply(JSON.parse(String(request)).name);
-      if (answer) client.end(`${JSON.stringify({ protocol: protocolNumber, ...answer })}\n`);
+      if (answer) client.end(`${JSON.stringify({ protocol: serviceBuild(), ...answer })}\n`);
       else waiting.at(-1).emit('timeout');
     }),
   ).listen(control);
@@ -139,7 +140,7 @@ test.each([
 });
 
 test('a service of another protocol is not taken for one without ports', async () => {
-  const { directory, host } = await standInService(() => ({ protocol: protocolNumber + 1 }));
+  const { directory, host } = await standInService(() => ({ protocol: 'other' }));
   const listed = await createLabService(directory, host).listAutoPorts('id');
   expect(listed).toMatchObject({ failures: [{ reason: 'service_outdated' }] });
 });

@@ -134,18 +134,6 @@ describe('guest setup', needs('Linux', linux), () => {
     expect(file('etc/hosts')).toBe(`127.0.0.1 localhost\n${kept}# paddock begin\n${hosts.join('\n')}\n# paddock end\n`);
   });
 
-  it('gives the boot script of an old mini image the condition of the recipe', () => {
-    const current = inRoot(readFileSync('qemu/images/mini/root/usr/lib/mini/identity', 'utf8'));
-    const old = current.replace(/^grep .* \|\| (?=replace_line)/mu, '');
-    expect(old).not.toBe(current);
-    writeFileSync(join(root, 'etc/inittab'), '');
-    for (const script of [old, current]) {
-      writeFileSync(join(root, 'work/identity'), script);
-      expect(setUp('stage names d', 'host 10.10.10.10 meta')).toEqual(['done names ok d']);
-      expect(file('work/identity')).toBe(current);
-    }
-  });
-
   it('does not rewrite an up-to-date file', () => {
     setUp('stage names d', 'host 10.10.10.10 meta');
     const { ino } = statSync(join(root, 'etc/hosts'));

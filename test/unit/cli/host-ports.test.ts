@@ -201,24 +201,6 @@ describe('vm_proxy', () => {
   });
 });
 
-describe('a VM that has an open management NIC since before an upgrade', () => {
-  test.each([
-    ['', ['web']],
-    ['vm_default_route: inventory', ['web']],
-    ['vm_default_route: management', []],
-  ])('with %j makes up and status warn about %j until its restart', async (vars, expected) => {
-    const cli = await runningLab(manifest(vars));
-    const isWarned = ({ warningDetails = [] }) => warningDetails.some(({ reason }) => reason === 'host_unfiltered');
-    const warnedBy = async (line) => (await succeed(cli, line)).nodes.filter(isWarned).map(({ name }) => name);
-    const warned = async () => [await warnedBy('up'), await warnedBy('status')];
-    vmOf(cli).config = { ...vmOf(cli).config, defaultRoute: 'management' };
-    expect(await warned()).toEqual([expected, expected]);
-    await succeed(cli, 'plan --exit-code');
-    await succeed(cli, 'restart web');
-    expect(await warned()).toEqual([[], []]);
-  });
-});
-
 describe('a refusal to an open node', () => {
   /** A lab with a pending step, during which these destinations are refused. */
   async function refusing(...destinations) {

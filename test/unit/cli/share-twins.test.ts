@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import { ok } from '../../../src/core/errors/result.ts';
-import { oldCacheWarnings, runningCache } from '../../../src/engine/shares/inspect.ts';
+import { twinTag } from '../../../src/engine/shares/inspect.ts';
 import { twoNodes } from '../engine/lab.ts';
 import { runningLab, succeed } from './snapshot-lab.ts';
 
@@ -30,7 +30,7 @@ async function sharingLab(keys = 'cache: true', host = '/srv/a', features = {}) 
 it.each([{}, { supportsUncachedMmap: false }])('caches no share by default with %j', async (features) => {
   const { cli, launched } = await sharingLab('readonly: false', '/srv/a', features);
   expect([launched(), tags(cli)]).toMatchObject([[{ cache: false }], ['paddock-share-0']]);
-  expect(runningCache(cli.ports, recordOf(cli), 0)).toBeNull();
+  expect(twinTag(recordOf(cli), 0)).toBeNull();
 });
 
 it.each([true, false])('gives a cached share an uncached twin with the same IDs and readonly: %s', async (readonly) => {
@@ -39,7 +39,7 @@ it.each([true, false])('gives a cached share an uncached twin with the same IDs 
   expect(cached).toMatchObject({ cache: true, readonly, source: '/srv/a' });
   expect(twin).toEqual({ ...cached, cache: false, socket: cached.socket.replace(/0$/u, '8') });
   expect(tags(cli)).toEqual(['paddock-share-0', 'paddock-git-0']);
-  expect(runningCache(cli.ports, recordOf(cli), 0)).toEqual({ gitTag: 'paddock-git-0' });
+  expect(twinTag(recordOf(cli), 0)).toBe('paddock-git-0');
   await succeed(cli, 'stop');
   expect(sockets(cli)).toEqual([]);
 });
@@ -87,15 +87,4 @@ it('serves memory that has no twin uncached, until the next boot', async () => {
   expect([launched(), tags(cli)]).toMatchObject([[{ cache: false }], ['paddock-share-0']]);
   await succeed(cli, 'restart');
   expect(tags(cli)).toEqual(['paddock-share-0', 'paddock-git-0']);
-});
-
-it.each([
-  ['cache: false', true, ['share_cached']],
-  ['cache: false', false, []],
-  ['cache: true', true, []],
-])('a share with %s whose running server caches (%s) warns with %j', async (keys, isCaching, reasons) => {
-  const { cli } = await sharingLab(keys);
-  const processes = { checkLiveness: () => 'alive', inspect: () => ({ kind: 'present', argv: [] }) };
-  const ports = { processes, shareServers: { isCaching: () => isCaching } };
-  expect(oldCacheWarnings(ports, recordOf(cli)).map(({ reason }) => reason)).toEqual(reasons);
 });

@@ -103,7 +103,6 @@ describe('a valid manifest', () => {
   test('produces a report that matches the schema', () => {
     expect(validateDocumentSchema.parse(valid)).toEqual(valid);
     expect(valid.nodes.map(({ name }) => name)).toEqual(['meta', 'node-1']);
-    expect(valid.notSupportedYet).toEqual([]);
   });
 
   test('is listed with its missing images', () => {

@@ -94,9 +94,6 @@ export function readMemoryBytes(reply: unknown): number | null {
 
 const chardevsReply = z.array(z.object({ label: z.string(), filename: z.string() }));
 
-/** The character device of the monitor that a relay uses. Running VMs are recognized by it, so it must not change. */
-export const relayChardev = 'relay';
-
 /** True if `query-chardev` lists this character device. */
 export function hasChardev(reply: unknown, id: string): boolean {
   return (chardevsReply.safeParse(reply).data ?? []).some((entry) => entry.label === id);

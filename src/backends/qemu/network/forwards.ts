@@ -10,20 +10,14 @@ import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
 import { standardSshPort } from '../../../core/state/ssh-ports.ts';
 import type { ForwardProblems, SshRoute, VmTarget, WantedForwards } from '../../../ports/backend.ts';
 import { canUseSocketDirectory } from '../../process/runtime-files.ts';
-import {
-  directoryOf,
-  briefly,
-  ensureService,
-  isMissing,
-  query,
-  releaseVm,
-  serveVm,
-} from '../../service-client/supervisor.ts';
+import { briefly, isMissing, query } from '../../service-client/query.ts';
+import { ensureService } from '../../service-client/supervisor.ts';
+import { directoryOf, releaseVm, serveVm } from '../../service-client/vms.ts';
 import type { RelayConfig, RelayState } from '../../service-protocol/relay.ts';
 import type { QemuHost } from '../files.ts';
 import { type Monitor, queryRunState, withMonitor } from '../monitor/monitor.ts';
 import { forwardRule, guestEndpoint, hasHumanMonitor, hostEndpoint, isTcp, readForwards } from '../monitor/replies.ts';
-import { findSwitchNics, isOutdatedVm } from './private-network.ts';
+import { findSwitchNics } from './private-network.ts';
 
 const qmpTimeoutMs = 5_000;
 const maxRetries = 20;
@@ -36,7 +30,6 @@ export async function forwardPorts(
   lock: LockCheck,
   host: QemuHost,
 ): Promise<Result<void>> {
-  if (isOutdatedVm(target, host.processes)) return fail(failure('network_outdated', { nodes: [target.name] }));
   return withMonitor(target, qmpTimeoutMs, async (monitor) => {
     const listed = await queryQemuForwards(monitor, sshPort);
     if (!listed.ok) return listed;

@@ -4,10 +4,9 @@ import { gatewayAddress, routeTag } from '../../../core/network/gateway.ts';
 import { inventoryNetwork } from '../../../core/spec/nics.ts';
 import type { VmTarget } from '../../../ports/backend.ts';
 import type { Processes } from '../../../ports/host.ts';
+import { queryRunState, withMonitor } from '../monitor/monitor.ts';
 import { inspectRecordedProcess } from '../process/observe.ts';
 import { isRestrictedVm } from '../process/process-table.ts';
-import { queryRunState, withMonitor } from '../monitor/monitor.ts';
-import { relayChardev } from '../monitor/replies.ts';
 
 const qmpTimeoutMs = 5_000;
 /** Matches the whole command line, because macOS does not report the boundaries of arguments. */
@@ -55,10 +54,10 @@ export function setCarriers(
   });
 }
 
-/** True if the VM runs without the monitor through which the lab's service serves it. Only a restart adds that. */
+/** True if Paddock 0.10 or earlier started the VM, whose name then lacks its key. */
 export function isOutdatedVm(target: VmTarget, processes: Processes): boolean {
   const argv = runningArgv(target, processes);
-  return argv.length > 0 && !argv.join(' ').includes(`-chardev socket,id=${relayChardev},`);
+  return argv.length > 0 && !argv.join(' ').includes(' -name guest=');
 }
 
 /** Empty unless the VM runs and belongs to this lab. */

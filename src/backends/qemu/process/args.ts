@@ -2,8 +2,8 @@
 import type { Uuid } from '../../../core/base/primitives.ts';
 import { emulatedDeviceTimeoutSeconds } from '../../../core/guest/system-files.ts';
 import { findCatalogImage } from '../../../core/image/catalog.ts';
-import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
 import { filterTag, gatewayAddress, hostAlias, routeTag, searchTag } from '../../../core/network/gateway.ts';
+import { rootSerial, seedSerial } from '../../../core/spec/devices.ts';
 import { hasInternet, hasInventoryRoute } from '../../../core/spec/nics.ts';
 import { managementAddress } from '../../../core/spec/spec.ts';
 import { relaySockets, rootShellSocket, type VmSockets } from '../../../core/spec/vm.ts';
@@ -16,7 +16,7 @@ import type {
   VmShare,
 } from '../../../ports/backend.ts';
 import { acceleratorOption, hasTcgThreadRace, type MachineProfile, machineProfiles } from '../host/features.ts';
-import { forwardRule, isTcp, relayChardev, shutdownEvent } from '../monitor/replies.ts';
+import { forwardRule, isTcp, shutdownEvent } from '../monitor/replies.ts';
 
 /** The command that runs a VM, and the identity and files that the launcher needs. */
 export interface ProcessSpec {
@@ -61,7 +61,7 @@ export function vmArgv(
   searchDomains: readonly string[] = [],
 ): readonly string[] {
   return [
-    // QEMU reads a bare `id` or `noid` as an option of its own.
+    // QEMU reads a bare `id` or `noid` as an option of its own. `isOutdatedVm` relies on the key.
     ...['-name', `guest=${config.name}`],
     // The process table is searched for exactly these two arguments.
     ...['-uuid', config.uuid],
@@ -269,7 +269,7 @@ function socketArgv(config: VmConfig): readonly string[] {
     ...['-pidfile', config.sockets.lock],
     ...monitorArgv(config, 'monitor', config.sockets.monitor),
     ...monitorArgv(config, 'probe', config.sockets.probe),
-    ...monitorArgv(config, relayChardev, relaySockets(config.sockets).monitor),
+    ...monitorArgv(config, 'relay', relaySockets(config.sockets).monitor),
     ...['-chardev', serverChardev('console', config.sockets.console) + log],
     ...['-serial', 'chardev:console'],
   ];

@@ -3,7 +3,7 @@ import type { Result } from '../../../core/errors/result.ts';
 import type { LockCheck } from '../../../core/state/permits.ts';
 import type { ProcessIdentity } from '../../../core/state/process-identity.ts';
 import type { VmConfig } from '../../../ports/backend.ts';
-import { releaseVm } from '../../service-client/supervisor.ts';
+import { releaseVm } from '../../service-client/vms.ts';
 import type { QemuHost } from '../files.ts';
 import { isTcp } from '../monitor/replies.ts';
 import { forwardPorts, relayPorts } from '../network/forwards.ts';

@@ -5,9 +5,10 @@ import { dirname } from 'node:path';
 import { fail, failure, ok, type Result } from '../../../core/errors/result.ts';
 import type { ImageInfo } from '../../../core/image/facts.ts';
 import { type LockCheck, runIfLockHeld } from '../../../core/state/permits.ts';
+import { syncPath } from '../../../host/files/fs.ts';
 import type { DiskImport } from '../../../ports/backend.ts';
 import { errorCodeOrText } from '../../process/runtime-files.ts';
-import { type QemuHost, syncPath, withoutBacking } from '../files.ts';
+import { type QemuHost, withoutBacking } from '../files.ts';
 import { findTool } from '../host/capabilities.ts';
 import { createPrivateFile, inspectImage, noCopyOnWrite, runQemuImg } from './volumes.ts';
 

@@ -16,6 +16,7 @@ import { awaitingMemory } from '../../../core/spec/vm.ts';
 import { labPaths } from '../../../core/state/paths.ts';
 import { runIfLockHeld } from '../../../core/state/permits.ts';
 import type { SavedMemory, SavedVm, VmHardware } from '../../../core/state/saved-vm.ts';
+import { syncPath } from '../../../host/files/fs.ts';
 import {
   type LoadRequest,
   type SavedFiles,
@@ -27,7 +28,7 @@ import {
   immediately,
 } from '../../../ports/backend.ts';
 import { errorCodeOrText, readLogTail } from '../../process/runtime-files.ts';
-import { type QemuHost, syncPath } from '../files.ts';
+import type { QemuHost } from '../files.ts';
 import { emulatedIrqchipAccelerator } from '../host/features.ts';
 import { plugCpus, queryMemory, resumeVm } from '../monitor/control.ts';
 import {

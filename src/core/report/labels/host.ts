@@ -3,10 +3,10 @@ import type { Refusal } from '../../network/refusals.ts';
 import { toolPurposes } from '../../spec/host-tools.ts';
 import type { RuntimePolicy } from '../../spec/spec.ts';
 import type { NetworkFault } from '../../state/network-faults.ts';
+import type { VmFault } from '../../state/vm-faults.ts';
 import type { BootStep, GuestFacts } from '../boot-check.ts';
 import type { HostFinding, HostLinkStatus, NetworkReport, SetUpHostReport, SwitchStatus } from '../reports.ts';
 import type { LabelSet } from './label-set.ts';
-import type { VmFault } from '../../state/vm-faults.ts';
 
 const checkStates: LabelSet<HostFinding['state']> = {
   title: 'doctor state',
@@ -89,6 +89,7 @@ const switchStates: LabelSet<SwitchStatus['state']> = {
     running: 'The network switch is running.',
     not_running: 'The network switch is not running, so the nodes cannot reach each other. Run paddock start.',
     unresponsive: 'The network switch does not respond. Run paddock start.',
+    outdated: 'Another build of Paddock started the network switch, which cannot be asked. Run paddock start.',
   },
 };
 

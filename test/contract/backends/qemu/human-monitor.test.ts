@@ -3,10 +3,8 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { openQmp } from '../../../../src/backends/qemu/monitor/qmp.ts';
-import { forwardPorts } from '../../../../src/backends/qemu/network/forwards.ts';
 import { GuestDialer } from '../../../../src/backends/service/relay/guest-dialer.ts';
 import { PortRelay } from '../../../../src/backends/service/relay/port-relay.ts';
-import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { createHostResources } from '../../../../src/host/system/resources.ts';
 import { installFakeQemu } from '../../../fakes/install-fake-qemu.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
@@ -26,19 +24,6 @@ test('a change of forwards names the missing monitor, unless the cause is uncert
   expect(await change()).toMatchObject({ failures: [{ reason: 'human_monitor_missing', node: target.name }] });
   fake.tell({ refuse: { 'query-commands': 'busy' } });
   expect(await change()).toMatchObject({ failures: [{ reason: 'vm_refused', command: 'human-monitor-command' }] });
-});
-
-test('a VM without a monitor for the relay keeps its forwards until its restart', async () => {
-  const { target } = await launchFake();
-  const real = createProcesses();
-  const inspect = (pid) => {
-    const found = real.inspect(pid);
-    return { ...found, argv: found.argv.map((arg) => arg.replace('id=relay,', 'id=other,')) };
-  };
-  const host = { processes: { ...real, inspect } };
-  expect(await forwardPorts(target, { sshPort: 2222, ports: [] }, null, host)).toMatchObject({
-    failures: [{ reason: 'network_outdated', nodes: [target.name] }],
-  });
 });
 
 test('the relay resets its clients, and logs the refusals of QEMU', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { isCachingCommand, shareCommand } from '../../../../src/backends/shares/virtiofsd-args.ts';
+import { shareCommand } from '../../../../src/backends/shares/virtiofsd-args.ts';
 import { readShareServer } from '../../../../src/backends/shares/virtiofsd-probe.ts';
 import type { ShareProcess } from '../../../../src/core/shares/model.ts';
 
@@ -81,7 +81,7 @@ it.each([
 ])('selects the cache options of the Rust server for %j', ({ cache, ...features }, options) => {
   const server = { ...inRust, asRoot: true, supportsFileHandles: true, mapping: { kind: 'translate' }, ...features };
   const { argv } = shareCommand(share({ server, cache }));
-  expect([argv.slice(2), isCachingCommand(argv)]).toEqual([options, cache]);
+  expect(argv.slice(2)).toEqual(options);
 });
 
 it.each([
@@ -89,9 +89,5 @@ it.each([
   [false, 'cache=none'],
 ])('selects the cache option of the C server for cache: %s', (cache, option) => {
   const { argv } = shareCommand(share({ cache }));
-  expect([argv.slice(-2), isCachingCommand(argv)]).toEqual([['-o', option], cache]);
-});
-
-it('counts the page cache of a C server that an earlier release started', () => {
-  expect(isCachingCommand(['virtiofsd', '-o', 'timeout=0,no_readdirplus'])).toBe(true);
+  expect(argv.slice(-2)).toEqual(['-o', option]);
 });

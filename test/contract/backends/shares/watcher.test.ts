@@ -21,7 +21,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { sendRequest } from '../../../../src/backends/service-protocol/messages.ts';
-import { protocolNumber } from '../../../../src/backends/service-protocol/calls.ts';
+import { serviceBuild } from '../../../../src/backends/service-protocol/calls.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
 import { buildCommand } from '../../../lab/build-command.ts';
 import { checkout } from '../../../lab/checkout.ts';
@@ -392,7 +392,7 @@ releaseTest('the service logs and returns an exception, and outlives one that no
   writeFileSync(preload, `process.on('SIGUSR2', () => { throw new Error('unforeseen'); });`);
   const under = ['sh', '-c', `NODE_OPTIONS=--require=${preload} exec "$@" 2>${log}`, 'sh'];
   const { control, child, ask } = await openWatcher({ under });
-  const request = { protocol: protocolNumber, name: 'configureSwitch', value: { ports: null, hosts: {} } };
+  const request = { protocol: serviceBuild(), name: 'configureSwitch', value: { ports: null, hosts: {} } };
   expect(await sendRequest(control, request, 60_000)).toMatchObject({ message: { error: expect.any(String) } });
   child.kill('SIGUSR2');
   await expect.poll(() => readFileSync(log, 'utf8'), { timeout: 60_000 }).toMatch(/configureSwitch.*unforeseen/su);

@@ -2,7 +2,6 @@ import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { protocolNumber } from '../../../../src/backends/service-protocol/calls.ts';
 import { createProcesses } from '../../../../src/host/system/linux.ts';
 import { openFakeLab } from '../../../crash/fake-lab.ts';
 import { temporaryDirectory } from '../../../fakes/temporary-directory.ts';
@@ -63,21 +62,18 @@ test('a lab has one working switch from its first node to its last', async () =>
 });
 
 const answersAsOther = `require('node:net')
-  .createServer((client) => client.end('{"protocol":${protocolNumber + 1}}\\n'))
+  .createServer((client) => client.end('{"protocol":1}\\n'))
   .listen(process.argv[3]);`;
 
-test.each([
-  ['--paddock-service', 'service.ctl'],
-  ['--paddock-switch', 'switch.ctl'],
-  ['--paddock-relay', 'vm.qmp.c'],
-  ['--paddock-watcher', 'vm.qmp.w'],
-])('status accepts the process %s of another release, and up replaces it', async (flag, name) => {
+/** Replaces the service of a running lab by a process that runs with this flag, and listens on this socket. */
+async function labWithOtherProcess(flag: string, name: string) {
   // A gateway would end with the service that this test kills.
   const manifest = plainNodes(1).replace('local-mini', 'local-empty, vm_default_route: management');
-  const { lab, env, close } = await openFakeLab(manifest);
-  onTestFinished(close);
-  const status = async () => (await lab.json('status', { env })).network.switch;
-  await lab.check('up', { env });
+  const opened = await openFakeLab(manifest);
+  onTestFinished(opened.close);
+  const lab = opened.lab.with({ env: opened.env });
+  const status = async () => (await lab.json('status')).network.switch;
+  await lab.check('up');
   const { pid } = await status();
   const own = createProcesses().inspect(pid).argv.at(-1);
   process.kill(pid, 'SIGKILL');
@@ -88,12 +84,34 @@ test.each([
   const other = spawn(process.execPath, [script, flag, socket], { stdio: 'ignore' });
   onTestFinished(() => void other.kill());
   await expect.poll(() => existsSync(socket)).toBe(true);
-  expect(await status()).toEqual({ state: 'running', pid: other.pid, pending: [] });
+  expect(await status()).toEqual({ state: 'outdated', pid: other.pid, pending: ['meta'] });
+  const expectReplaced = async () => {
+    await expect.poll(() => other.signalCode).toBe('SIGKILL');
+    expect(await status()).toEqual({ state: 'running', pid: expect.any(Number), pending: [] });
+  };
+  return { lab, other, expectReplaced };
+}
 
-  const { json, stderr } = await lab.runJson('up', { env });
+test('a login leaves the service of another build alone, and up replaces it', async () => {
+  const { lab, other, expectReplaced } = await labWithOtherProcess('--paddock-service', 'service.ctl');
+  const login = await lab.run('exec meta -- true');
+  expect([login.exit, login.stderr, other.signalCode]).toEqual([0, expect.stringContaining('paddock up'), null]);
+
+  const { json, stderr } = await lab.runJson('up');
   expect([json.nodes, stderr]).toMatchObject([[{ warnings: [] }], expect.stringContaining('started again')]);
-  await expect.poll(() => other.signalCode).toBe('SIGKILL');
-  expect(await status()).toEqual({ state: 'running', pid: expect.any(Number), pending: [] });
+  await expectReplaced();
+});
+
+test.each([
+  ['--paddock-switch', 'switch.ctl'],
+  ['--paddock-relay', 'vm.qmp.c'],
+  ['--paddock-watcher', 'vm.qmp.w'],
+])('up refuses a lab that has a process with %s, and stop ends that process', async (flag, name) => {
+  const { lab, other, expectReplaced } = await labWithOtherProcess(flag, name);
+  expect([(await lab.runJson('up')).json.reason, other.signalCode]).toEqual(['network_outdated', null]);
+  await lab.check('stop');
+  await lab.check('start');
+  await expectReplaced();
 });
 
 test('status recognizes the abort of a gateway in its log', async () => {

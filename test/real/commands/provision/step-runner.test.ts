@@ -26,8 +26,7 @@ beforeAll(async () => {
 });
 afterAll(() => lab.close());
 
-test('lines written to /dev/stderr are shown, also on an older mini image and after a change of user', async () => {
-  await asRoot('rm -f /dev/fd /dev/stdin /dev/stdout /dev/stderr');
+test('lines written to /dev/stderr are shown, also after a change of user', async () => {
   const steps = [
     { name: 'e1', run: 'echo one; echo two >/dev/stderr; cat <(echo three)' },
     { name: 'e2', sudo: true, run: 'echo a long line; sleep 2; sudo -u dba sh -c "echo why >/dev/stderr"; exit 1' },
