@@ -4,32 +4,28 @@ import { checkoutNodes as names, openReleasedCheckout } from '../lab/releases/re
 
 const timeout = 30 * 60_000;
 
-test('running and suspended nodes from init dev of 0.10 keep their memory and data', { timeout }, async () => {
+test('a stopped node from init dev of 0.10 keeps its data, and a suspended node its memory', { timeout }, async () => {
   const checkout = await openReleasedCheckout('0.10.0');
-  const { lab, released, current, host, expectNoDrift, expectTakeover } = checkout;
+  const { lab, released, current, host, expectNoDrift, expectCleanUp, expectCleanStop } = checkout;
   const { expectCounters, expectMarks, expectOnePath, expectExactGit } = checkout;
   const expectNoCheckStat = async (node: string) =>
     expect.soft(await lab.guest(node, 'git config --get core.checkStat || echo unset'), node).toBe('unset\n');
   expect(checkout.generated).toMatch(/watch: true[^]*cache: true[^]*guest_dirs: \[node_modules\]/u);
   expect(await released('exec', 'dev', '--', 'git', 'config', '--get', 'core.checkStat')).toBe('minimal\n');
-  const vms = lab.vms();
-  expect(vms).toHaveLength(1);
 
-  await expectNoCheckStat('dev');
   await expectNoDrift(names);
+  await expectCleanStop('dev');
   await host.check('echo second >message');
-  // The running node keeps the release's server, and with it the cached Git directory.
-  await expectTakeover(names, { dev: [expect.stringContaining('paddock restart dev')] });
-  expect(lab.vms()).toEqual(expect.arrayContaining(vms));
-  await expectNoCheckStat('suspended');
+  await expectCleanUp(names);
+  for (const name of names) await expectNoCheckStat(name);
   await expectMarks('latest');
-  await expectCounters(3, 'second', 'latest');
+  await expectCounters(3, 'second', 'latest', { names: ['suspended'] });
   await expectExactGit('suspended');
   await expectOnePath('suspended');
 
   await current('snapshot', 'restore', 'warm', '--yes');
   for (const name of names) await expectNoCheckStat(name);
-  await expectTakeover(names);
+  await expectCleanUp(names);
   await expectCounters(2, 'second', 'saved');
   await expectMarks('saved');
   await expectExactGit('dev');

@@ -7,7 +7,7 @@ import { parse, stringify } from 'yaml';
 import { temporaryDirectory } from '../fakes/temporary-directory.ts';
 import { checkout } from '../lab/checkout.ts';
 import { buildRelease } from '../lab/releases/build-release.ts';
-import { openUpgradeLab } from '../lab/releases/upgrade-lab.ts';
+import { openUpgradeLab, withoutBootId } from '../lab/releases/upgrade-lab.ts';
 import { installHostGit } from '../lab/shares/host-git.ts';
 
 const timeout = 30 * 60_000;
@@ -46,10 +46,10 @@ async function openReleasedLabs() {
   return { ...upgrade, sh, inGuest };
 }
 
-test('private nodes of 0.12 keep their memory and their work, which stays protected', { timeout }, async () => {
-  const { lab, released, current, sh, inGuest } = await openReleasedLabs();
+test('private nodes of 0.12 keep their work, which stays protected', { timeout }, async () => {
+  const { lab, released, current, sh, inGuest, expectCleanStop } = await openReleasedLabs();
   const nodeOf = async (name: string) => (await lab.json(`status --lab ${name}`)).nodes[0];
-  const expectTakeover = async (name: string) => {
+  const expectCleanUp = async (name: string) => {
     expect(await lab.json(`plan --lab ${name}`)).toMatchObject({
       envelope: { drift: [] },
       nodes: [{ outcome: 'unchanged', changes: [], obstacles: [] }],
@@ -70,10 +70,13 @@ test('private nodes of 0.12 keep their memory and their work, which stays protec
 
   const before = { shop: await inGuest(released, 'shop', marks), try: await inGuest(released, 'try', marks) };
   expect(before.try).toMatch(/^.{36}\nran\ntry\nfirst\ntry\n$/u);
-  for (const [name, text] of Object.entries(before)) {
-    await expectTakeover(name);
-    expect(await inGuest(current, name, marks), name).toBe(text);
-  }
+  await expectCleanStop('dev', '--lab', 'shop');
+  await current('start', '--lab', 'shop');
+  await expectCleanUp('shop');
+  expect(withoutBootId([await inGuest(current, 'shop', marks)])).toEqual(withoutBootId([before.shop]));
+  // The release's service is only of another build, so `up` replaces it below the running VM.
+  await expectCleanUp('try');
+  expect(await inGuest(current, 'try', marks)).toBe(before.try);
   expect((await nodeOf('shop')).checkouts).toMatchObject([{ unfetched: [] }]);
   expect((await nodeOf('try')).checkouts).toMatchObject([{ unfetched: [{ ref: 'heads/main' }] }]);
   await expectRefusedPurge('try');
@@ -83,7 +86,7 @@ test('private nodes of 0.12 keep their memory and their work, which stays protec
   const [stopped] = (await nodeOf('task')).checkouts;
   expect(stopped.unfetched.map(({ ref }) => ref).sort()).toEqual(['heads/main', 'uncommitted']);
   await expectRefusedPurge('task');
-  await expectTakeover('task');
+  await expectCleanUp('task');
   expect(await inGuest(current, 'task', marks)).toMatch(/^.{36}\nran\ntask\nfirst\n\?\? notes\ntask\n$/u);
   await expectRefusedPurge('task');
   sh(stopped.fetchCommand);
@@ -91,7 +94,5 @@ test('private nodes of 0.12 keep their memory and their work, which stays protec
   expect(sh('git log --all --format=%s').split('\n')).toEqual(expect.arrayContaining(['task', 'try']));
   expect(sh('git show $(git for-each-ref --format="%(refname)" | grep "task.*/uncommitted$"):notes')).toBe('edit\n');
 
-  await current('restart');
-  await expectTakeover('shop');
   await lab.check('purge --yes');
 });

@@ -1,5 +1,5 @@
 // The disks and the saved memory of each release, in its own mini image. The other upgrade tests have further cases
-// of 0.3, 0.4, 0.10 and 0.11, and take over running nodes.
+// of 0.3, 0.4 and 0.10 to 0.12, and stop the nodes that a release has left running.
 /** @module-tag root */
 import { appendFileSync, existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -151,10 +151,10 @@ test.each([
   ['0.9.0', 'a node', plain],
   ['0.10.0', 'an open node', unfiltered],
 ])('%s: the disks, suspended memory and snapshot of %s work', { timeout }, async (version, _name, start) => {
-  const { released, current, expectTakeover, names = ['meta'], check } = await start(version);
+  const { released, current, expectCleanUp, names = ['meta'], check } = await start(version);
   const { mark, readMarks } = guestMarks(names);
   const takeOver = async () => {
-    await expectTakeover(names);
+    await expectCleanUp(names);
     return readMarks(current);
   };
   const saved = await mark(released, 'saved');
@@ -194,14 +194,14 @@ test('0.1.0: the disks of stopped nodes work, and a new node reaches them', { ti
 });
 
 test('0.3.0: a lab from a template works, and that template is missed', { timeout }, async () => {
-  const { lab, released, current, expectTakeover } = openUpgradeLab('0.3.0', manifestOf(withStep));
+  const { lab, released, current, expectCleanUp } = openUpgradeLab('0.3.0', manifestOf(withStep));
   const { mark, readMarks } = guestMarks(['meta']);
   const { saved } = JSON.parse(await released('up', '--cache', '--json')).cache;
   await released('purge', '--yes');
   expect(JSON.parse(await released('up', '--cache', '--json')).cache).toMatchObject({ template: saved });
   const cached = await mark(released, 'cached');
   await released('suspend');
-  await expectTakeover(['meta']);
+  await expectCleanUp(['meta']);
   expect(await readMarks(current)).toEqual(cached);
   await current('purge', '--yes');
 

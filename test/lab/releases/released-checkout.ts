@@ -48,20 +48,20 @@ export async function openReleasedCheckout(version: Version, projectFiles = ['pa
   writeFileSync(manifest, withStepAndSecondNode(generated));
   await released('up');
 
-  const inGuests = (run, script: string): Promise<string[]> =>
-    Promise.all(checkoutNodes.map((name) => run('exec', name, '--', 'sh', '-ec', script)));
-  const expectInGuests = async (script: string, output: string, run = current) =>
-    expect(await inGuests(run, script)).toEqual([output, output]);
-  const expectCounters = (count: number, message: string, mark: string, run = current) =>
-    expectInGuests(askCounters, `${count}${` ${message} ${mark}`.repeat(3)}\n`.repeat(2), run);
+  const inGuests = (run, script: string, names = checkoutNodes): Promise<string[]> =>
+    Promise.all(names.map((name) => run('exec', name, '--', 'sh', '-ec', script)));
+  const expectInGuests = async (script: string, output: string, { run = current, names = checkoutNodes } = {}) =>
+    expect(await inGuests(run, script, names)).toEqual(names.map(() => output));
+  const expectCounters = (count: number, message: string, mark: string, where = {}) =>
+    expectInGuests(askCounters, `${count}${` ${message} ${mark}`.repeat(3)}\n`.repeat(2), where);
   for (const name of checkoutNodes)
     await installHostGit(lab.with({ script: join(lab.folder, '.release/dist/paddock.cjs') }), name);
   await inGuests(released, `echo saved >node_modules/mark; sync; ${startCounters}`);
-  await expectCounters(1, 'first', 'saved', released);
+  await expectCounters(1, 'first', 'saved', { run: released });
   await released('snapshot', 'save', 'warm');
   await released('snapshot', 'save', 'cold', '--disk-only');
   await inGuests(released, 'echo latest >node_modules/mark');
-  await expectCounters(2, 'first', 'latest', released);
+  await expectCounters(2, 'first', 'latest', { run: released });
   await released('suspend', 'suspended');
   await expect.poll(() => servicePids(lab, '--paddock-watcher')).not.toEqual([]);
 

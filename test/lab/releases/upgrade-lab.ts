@@ -1,13 +1,14 @@
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { releases, type Version } from '../../compat/releases.ts';
+import type { Version } from '../../compat/releases.ts';
 import { temporaryDirectory } from '../../fakes/temporary-directory.ts';
 import { buildCommand } from '../build-command.ts';
 import { buildRelease } from './build-release.ts';
 import { checkExit } from '../commands.ts';
 import { copyBuild } from '../hosts/test-host.ts';
 import { type CommandOptions, type LabOptions, openLab } from '../open-lab.ts';
+import { processesUsing } from '../processes/vm-processes.ts';
 import { spawnCommand } from '../run-command.ts';
 
 const timeoutMs = 10 * 60_000;
@@ -34,15 +35,9 @@ export function openUpgradeLab(version: Version, manifest: string, upgradeOption
   const node = ordinaryUser || qemu10 || qemu11 ? join(lab.folder, '.host/node') : process.execPath;
   const root = dirname(dirname(release.program));
   const program = ordinaryUser ? copyBuild(root, join(lab.folder, '.release')) : release.program;
-  const versions = Object.keys(releases);
-  const lacksFilter = versions.indexOf(version) < versions.indexOf('0.11.0');
-  const startedByRelease = new Set<number>();
-  const runRelease = async (...args: string[]) => {
+  const runRelease = (...args: string[]) => {
     const argv = [...lab.enterNetwork, ...lab.enterHost, ...under, node, program, ...args];
-    const before = lab.vms().map(({ pid }) => pid);
-    const result = await spawnCommand(argv, { cwd, env: lab.env, timeoutMs }).finished;
-    for (const { pid } of lab.vms()) if (!before.includes(pid)) startedByRelease.add(pid);
-    return result;
+    return spawnCommand(argv, { cwd, env: lab.env, timeoutMs }).finished;
   };
   const released = async (...args: string[]) => checkExit(args, await runRelease(...args)).stdout;
   const current = (...args: string[]) => lab.output(args, { timeoutMs });
@@ -53,24 +48,28 @@ export function openUpgradeLab(version: Version, manifest: string, upgradeOption
       nodes: names.map((name) => ({ name, outcome: 'unchanged', changes: [], obstacles: [] })),
     });
   };
-  /**
-   * `up` must make every node ready, without a repair, and with only these warnings for each node. An open node whose VM
-   * a release before 0.11 has started must also have `host_unfiltered`.
-   */
-  const expectTakeover = async (names: readonly string[], warnings: Record<string, unknown[]> = {}) => {
+  /** `up` must make every node ready, without a repair or a warning. */
+  const expectCleanUp = async (names: readonly string[]) => {
     await expectNoDrift(names);
     const { nodes } = JSON.parse(await current('up', '--json'));
     expect(nodes).toMatchObject(names.map((name) => ({ name, ready: true })));
     // The clock of a guest stops while its memory is saved.
     expect(nodes.flatMap(({ repairs }) => repairs).filter((text) => !text.startsWith('time: '))).toEqual([]);
     const checked = JSON.parse(await current('status', '--check', '--json'));
-    // The two commands list the nodes in different orders.
-    const byName = (report, describe) => Object.fromEntries(report.map((node) => [node.name, describe(node)]));
-    const expected = byName(checked.nodes, ({ name, pid, internet }) => ({
-      isUnfiltered: lacksFilter && startedByRelease.has(pid) && internet !== false,
-      others: warnings[name] ?? [],
-    }));
-    for (const report of [nodes, checked.nodes]) expect(byName(report, splitWarnings)).toEqual(expected);
+    expect([...nodes, ...checked.nodes].flatMap(({ warnings }) => warnings)).toEqual([]);
+  };
+  /** `stop` must shut down the release's last VM through its guest, and leave no process that names the lab's sockets or disks. */
+  const expectCleanStop = async (name: string, ...options: string[]) => {
+    const { pid } = JSON.parse(await current('status', name, '--json', ...options)).nodes[0];
+    const { words } = processesUsing(lab.folder).find((each) => each.pid === pid);
+    const runtimeDirectory = dirname(words[words.indexOf('-pidfile') + 1]);
+    const serialLog = /logfile=([^,]+)/u.exec(words.join(' '))[1];
+    const logged = statSync(serialLog).size;
+    await current('stop', name, ...options);
+    expect(readFileSync(serialLog).subarray(logged).toString()).toContain('reboot: Power down');
+    const leftovers = () =>
+      [runtimeDirectory, dirname(serialLog)].flatMap(processesUsing).map((each) => each.words.join(' '));
+    expect(leftovers()).toEqual([]);
   };
   /** The release must recognize a newer format instead of damage, and leave the state alone. */
   const expectNewerState = async () => {
@@ -81,12 +80,7 @@ export function openUpgradeLab(version: Version, manifest: string, upgradeOption
     }
     expect(lab.state()).toEqual(state);
   };
-  return { lab, runRelease, released, current, expectNoDrift, expectTakeover, expectNewerState };
-}
-
-function splitWarnings({ warningDetails }) {
-  const others = warningDetails.filter(({ reason }) => reason !== 'host_unfiltered').map(({ message }) => message);
-  return { isUnfiltered: others.length < warningDetails.length, others };
+  return { lab, runRelease, released, current, expectNoDrift, expectCleanUp, expectCleanStop, expectNewerState };
 }
 
 /** Identifies the boot and the data of guests that have a disk at /data, and a step that appends to the file `ran`. */
