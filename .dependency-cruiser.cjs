@@ -53,12 +53,16 @@ const hostOrder = [
   'remote',
 ];
 
-const hostDirections = hostOrder.map((directory, index) => ({
-  name: 'host-has-an-order',
-  severity: 'error',
-  from: { path: `^src/host/${directory}/` },
-  to: { path: '^src/host/', pathNot: `^src/host/(${hostOrder.slice(0, index + 1).join('|')})/` },
-}));
+/** The same for backends. `service` is the server, so no code that a command loads can import it. */
+const backendsOrder = ['process', 'service-protocol', 'service-client', 'qemu', 'shares', 'network', 'service'];
+
+const orderOf = (layer, order) =>
+  order.map((directory, index) => ({
+    name: `${layer}-has-an-order`,
+    severity: 'error',
+    from: { path: `^src/${layer}/${directory}/` },
+    to: { path: `^src/${layer}/`, pathNot: `^src/${layer}/(${order.slice(0, index + 1).join('|')})/` },
+  }));
 
 /** Packages that are slow to load or easy to misuse, each with the only module that may import it. */
 const wrappedPackages = Object.entries({
@@ -83,7 +87,15 @@ module.exports = {
       to: { circular: true },
     },
     ...directions,
-    ...hostDirections,
+    ...orderOf('host', hostOrder),
+    ...orderOf('backends', backendsOrder),
+    {
+      name: 'service-stands-apart',
+      severity: 'error',
+      comment: "commands reach the lab's service only through its client",
+      from: { path: '^src/', pathNot: '^src/backends/' },
+      to: { path: '^src/backends/service/' },
+    },
     ...wrappedPackages,
     {
       name: 'specs-stand-alone',
