@@ -1,6 +1,4 @@
-// The options of the CLI itself, and the values whose meaning depends on the caller.
-import { ok, type Result, usageError } from '../core/errors/result.ts';
-import { parseTimeout, timeoutProblem } from '../core/provision/timeout.ts';
+// The options of the CLI itself.
 import type { Command, OptionSpec } from './command.ts';
 
 export const globalOptions: readonly OptionSpec[] = [
@@ -31,10 +29,4 @@ export const ignoredYesOption: OptionSpec = {
 
 export function hasYesOption({ options }: Pick<Command, 'options'>): boolean {
   return options.some(({ flags }) => flags === ignoredYesOption.flags);
-}
-
-/** Reads `--timeout` in seconds. Null if the option is absent. */
-export function timeoutOption(text: string | null): Result<number | null> {
-  const problem = timeoutProblem(text);
-  return problem === false ? ok(text === null ? null : parseTimeout(text)) : usageError(problem);
 }

@@ -1,11 +1,11 @@
 // Connects `provision` to the terminal: a playbook may use it, and a script streams its output.
 import { ok } from '../core/errors/result.ts';
+import { parseTimeout } from '../core/provision/timeout.ts';
 import { resolvePath } from '../lab/working-directory.ts';
 import { perform } from '../operations/perform.ts';
 import type { OptionsOf } from '../operations/specs.ts';
 import { type CommandResult, hasTerminal, type Invocation } from './command.ts';
 import { withNodeOutput } from './node-output.ts';
-import { timeoutOption } from './options.ts';
 
 export async function provision(options: OptionsOf<'provision'>, invocation: Invocation): Promise<CommandResult> {
   if (options.script === null) {
@@ -14,9 +14,8 @@ export async function provision(options: OptionsOf<'provision'>, invocation: Inv
   }
   const script = options.script === '-' ? ok('-') : resolvePath(invocation, options.script);
   if (!script.ok) return script;
-  const timeout = timeoutOption(options.timeout);
-  if (!timeout.ok) return timeout;
-  const request = { ...options, script: script.value, timeoutSeconds: timeout.value ?? undefined };
+  const timeoutSeconds = options.timeout === null ? null : parseTimeout(options.timeout);
+  const request = { ...options, script: script.value, timeoutSeconds: timeoutSeconds ?? undefined };
   return withNodeOutput(invocation, { labelSingleNode: false }, (caller) =>
     perform('provision --script', request, caller),
   );

@@ -1,4 +1,5 @@
 // The operations that check or apply a manifest.
+import { timeoutProblem } from '../../core/provision/timeout.ts';
 import {
   clientQuery,
   cliOnly,
@@ -155,6 +156,7 @@ export const applySpecs = {
       ({ args, step, markDone }) =>
         args.length > 0 && (step === null || markDone) && "Ansible's arguments need --step NAME, without --mark-done",
       ({ step, markDone }) => markDone && step === null && 'name the step to mark as done',
+      ({ timeout }) => timeoutProblem(timeout),
     ],
     examples: [
       'paddock provision',

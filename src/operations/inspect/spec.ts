@@ -105,7 +105,7 @@ export const inspectSpecs = {
           return new Problem(`--lines ${given}: expected a whole number up to ${maxLogLines}, for example 200`);
         },
       ),
-      follow: flag('Print new lines until interrupted', { short: 'f' }),
+      follow: cliOnly(flag('Print new lines until interrupted', { short: 'f' })),
     },
     rules: [
       ({ follow }, { format }) => follow && format !== undefined && '--follow cannot be used with --json or --yaml',
