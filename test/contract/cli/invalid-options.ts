@@ -1,0 +1,163 @@
+// The invalid combinations of options. Each row starts with a command line, and a part of the message that refuses it.
+
+/** The library has the same options. The last column is the same request, which fails with the same message. */
+export const inBoth = [
+  ['up --from other --cache', '--from or --cache', (lab) => lab.up({ fromLab: 'other', cache: true })],
+  ['provision --mark-done', 'name the step', (lab) => lab.provision({ markDone: true })],
+  ['provision -- --check', 'need --step NAME', (lab) => lab.provision({ args: ['--check'] })],
+  [
+    'provision --step site --mark-done -- --check',
+    'without --mark-done',
+    (lab) => lab.provision({ step: 'site', markDone: true, args: ['--check'] }),
+  ],
+  ['resume --set-clock --keep-clock', '--keep-clock cannot', (lab) => lab.resume({ setClock: true, keepClock: true })],
+  ['resume --set-clock --no-wait', '--no-wait cannot', (lab) => lab.resume({ setClock: true, wait: false })],
+  ['changes --save a --until b', 'with --until', (lab) => lab.changes({ save: 'a', until: 'b' })],
+  ['changes --save ../a', 'invalid record name', (lab) => lab.changes({ save: '../a' })],
+  ['port meta 70000', 'invalid guest port', (lab) => lab.node('meta').port(70_000)],
+  ['port 70000', 'invalid guest port', (lab) => lab.port(70_000)],
+  ['network partition meta --one-way', 'needs --from', (lab) => lab.network.partition(['meta'], { oneWay: true })],
+  [
+    'network partition meta --link-down --from all',
+    'omit either',
+    (lab) => lab.network.partition(['meta'], { linkDown: true, from: ['all'] }),
+  ],
+  ['fault disk meta /', 'exactly one', (lab) => lab.faults.disk('meta', '/', {})],
+  [
+    'fault disk meta / --stall --errors',
+    'exactly one',
+    (lab) => lab.faults.disk('meta', '/', { stall: true, errors: true }),
+  ],
+  [
+    'fault disk meta / --stall --iops 5',
+    'exactly one',
+    (lab) => lab.faults.disk('meta', '/', { stall: true, iops: 5 }),
+  ],
+  [
+    'fault disk meta / --errors --iops 5',
+    'exactly one',
+    (lab) => lab.faults.disk('meta', '/', { errors: true, iops: 5 }),
+  ],
+  ['fault disk meta / --iops 2000000', 'from 1 to', (lab) => lab.faults.disk('meta', '/', { iops: 2_000_000 })],
+];
+
+/** The library has the method, but lacks an option of the combination. It refuses that option, which comes last, as unknown. */
+export const withCliOption = [
+  [
+    'up --reset-corrupt-disks --no-wait',
+    'with --no-wait',
+    (lab) => lab.up({ resetCorruptDisks: true, wait: false }),
+    'wait',
+  ],
+  [
+    'recreate --delete-persistent --no-wait',
+    'with --no-wait',
+    (lab) => lab.recreate({ deletePersistent: true, wait: false }),
+    'wait',
+  ],
+  ['resize meta --all', 'names or --all', (lab) => lab.resize({ nodes: ['meta'], all: true }), 'all'],
+  // In the library, a `resize` without nodes is that of all nodes.
+  ['resize', 'specify the nodes', (lab) => lab.resize({ all: false }), 'all'],
+  ['provision --step a --script s', '--script or --step', (lab) => lab.provision({ step: 'a', script: 's' }), 'script'],
+  [
+    'provision --mark-done --script s',
+    '--script or --step',
+    (lab) => lab.provision({ markDone: true, script: 's' }),
+    'script',
+  ],
+  ['provision --sudo', 'need --script', (lab) => lab.provision({ sudo: true }), 'sudo'],
+  ['provision --timeout 5m', 'need --script', (lab) => lab.provision({ timeout: '5m' }), 'timeout'],
+  ['provision --script s --timeout 2d', '1s to 24h', (lab) => lab.provision({ timeout: '2d' }), 'timeout'],
+  ['stop meta --all-labs', 'omit node names', (lab) => lab.stop({ nodes: ['meta'], allLabs: true }), 'allLabs'],
+  ['stop --all-labs --lab other', 'omit --lab', (lab) => lab.stop({ allLabs: true }), 'allLabs'],
+  ['stop --all-labs --home lab', 'omit --home', (lab) => lab.stop({ allLabs: true }), 'allLabs'],
+  ['stop --all-labs --remote server.invalid', 'omit --remote', (lab) => lab.stop({ allLabs: true }), 'allLabs'],
+  ['destroy meta --purge', '--purge applies', (lab) => lab.destroy({ nodes: ['meta'], purge: true }), 'purge'],
+  [
+    'destroy meta --delete-persistent',
+    'whole lab',
+    (lab) => lab.destroy({ nodes: ['meta'], deletePersistent: true }),
+    'deletePersistent',
+  ],
+  ['purge --missing --lab other', 'omit --lab', (_, purgeMissing) => purgeMissing({ lab: 'other' }), 'lab'],
+  ['purge --missing --home lab', 'omit --home', (_, purgeMissing) => purgeMissing({ home: 'lab' }), 'home'],
+  [
+    'purge --missing --remote server.invalid',
+    'omit --remote',
+    (_, purgeMissing) => purgeMissing({ remote: 'server.invalid' }),
+    'remote',
+  ],
+  [
+    'purge --missing --expect-plan 1',
+    'omit --expect-plan',
+    (_, purgeMissing) => purgeMissing({ expectPlan: '1' }),
+    'expectPlan',
+  ],
+  [
+    'purge --missing --ignore-manifest',
+    'omit --ignore-manifest',
+    (_, purgeMissing) => purgeMissing({ ignoreManifest: true }),
+    'ignoreManifest',
+  ],
+  ['status --exit-code', 'requires --check', (lab) => lab.status({ exitCode: true }), 'exitCode'],
+  ['logs --follow --json', '--follow cannot', (lab) => lab.node('meta').logs({ follow: true }), 'follow'],
+  ['logs --follow --yaml', '--follow cannot', (lab) => lab.node('meta').logs({ follow: true }), 'follow'],
+  [
+    'exec --parallel 2 meta -- true',
+    'requires --all',
+    (lab) => lab.node('meta').exec(['true'], { parallel: 2 }),
+    'parallel',
+  ],
+];
+
+/** The library has no method for the command. A line that ends in `>tty` prints to a terminal, and MIRROR is the tests' mirror. */
+export const withCliCommand = [
+  ['ssh -N meta true', 'a command or -N'],
+  ['ssh -N -e A=1 meta', 'takes no variables'],
+  ['ssh -L run/a.sock:/a.sock meta', 'use an absolute path'],
+  ['ssh -R /a.sock:run/a.sock meta', 'use an absolute path'],
+  ['console meta --run true', 'requires --root'],
+  ['cp meta:a node-1:a', 'between two nodes'],
+  ['cp a meta:b meta:c', 'in one place'],
+  ['cp a b', 'neither side'],
+  ['ssh-config --install --remove', 'with --remove'],
+  ['ssh-config --config config', 'requires --install'],
+  ['recover meta', 'only be used with --accept'],
+  ['recover --adopt --accept', '--adopt cannot'],
+  ['unprotect --disk /data', 'exactly one node'],
+  ['network capture', '-w is required'],
+  ['network capture -w - >tty', 'stdout is a terminal'],
+  ['network capture -w - --json', 'with --json'],
+  ['network capture -w /dev/stdout --yaml', 'with --yaml'],
+  ['attach other --as name', '--as needs --remote'],
+  ['image prune --all --templates', '--all or --templates'],
+  ['image import MIRROR/a.qcow2', 'requires --sha256'],
+  ['doctor --timeout 5m', 'requires --boot'],
+  ['doctor --boot --timeout 2d', '1s to 24h'],
+  ['init -f -', 'cannot write to stdout'],
+  ['init huge', 'unknown preset'],
+  ['init dev --from hosts.ini', 'takes no --from'],
+  ['init web --from hosts.ini', 'with a preset'],
+  ['init --private', 'needs the preset dev'],
+  ['init --from a.box', 'name its Vagrantfile'],
+  ['init --provider libvirt', '--provider needs --from'],
+  ['init --env A=1', '--env needs --from'],
+  ['init --limit web', '--limit needs --from'],
+  ['init --playbook site.yml', '--playbook needs --from'],
+  ['init --rehearsal', 'need --from'],
+  ['init --no-rehearsal', 'need --from'],
+  ['init --internet packages', '--internet needs --from'],
+  ['init -f new.yml --from hosts.ini --provider libvirt', 'only to a Vagrantfile'],
+  ['init -f new.yml --from hosts.ini --env A=1', 'only to a Vagrantfile'],
+  ['init -f new.yml --from Vagrantfile --limit web', 'only to an inventory'],
+  ['init -f new.yml --from Vagrantfile --internet packages', 'only to an inventory'],
+];
+
+/** Only `openLab` has these options. */
+export const inOpenLab = [
+  [{ file: 'paddock.yml', manifest: 'all: {}' }, 'file or manifest'],
+  [{ lab: 'other', home: 'lab' }, 'only one of'],
+  [{ lab: 'other', temporary: true }, 'only one of'],
+  [{ home: 'lab', temporary: true }, 'only one of'],
+  [{ disposeOnExit: true }, 'needs temporary'],
+];
