@@ -130,6 +130,13 @@ module.exports = {
       to: { path: family },
     },
     {
+      name: 'callers-do-no-work',
+      severity: 'error',
+      comment: "a family's work is reached only through call.ts, so that the CLI and the library share its rules",
+      from: { path: '^src/(cli|worker)/' },
+      to: { path: family, pathNot: `^src/${specs}|${views}`, dependencyTypesNot: ['type-only'] },
+    },
+    {
       name: 'only-views-render',
       severity: 'error',
       from: { path: '^src/operations/', pathNot: `${views}|^src/operations/perform\\.ts$` },

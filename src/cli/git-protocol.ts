@@ -1,7 +1,7 @@
 // The part of Git's protocol for remote helpers that leads to a connection. See gitremote-helpers(7).
 import { readSync } from 'node:fs';
 import type { Writable } from 'node:stream';
-import type { GitService } from '../operations/access/git-url.ts';
+import type { GitService } from '../operations/git-url.ts';
 import { writeAll } from './output.ts';
 
 /** Offers `connect`, and reads Git's command from stdin. With `end`, Git has found that it needs nothing from the node. */

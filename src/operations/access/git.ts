@@ -6,16 +6,8 @@ import { compactScript } from '../../core/guest/scripts.ts';
 import { storedPath, storeScript } from '../../core/guest/stored-file.ts';
 import type { OperationContext } from '../../lab/context.ts';
 import type { GuestOutput } from '../../ports/guest.ts';
+import type { GitRequest } from '../git-url.ts';
 import { withGuest } from './sessions.ts';
-
-export interface GitRequest {
-  /** Null selects the control node. */
-  readonly node: string | null;
-  /** A repository in the guest. A relative path starts at the node's first checkout. */
-  readonly path: string;
-  /** `work` is `upload-pack` with the stashes and the uncommitted changes. */
-  readonly service: 'upload-pack' | 'receive-pack' | 'work';
-}
 
 /** Serves this process's stdin, passes the answers to `onCapture`, and returns the exit status of the guest's Git. */
 export function serveGit({ node, path, service }: GitRequest, context: OperationContext): Promise<Result<number>> {

@@ -50,6 +50,9 @@ const planted = [
   ['engine-imports', 'src/engine/a.ts', 'src/lab/z.ts'],
   ['engine-imports', 'src/engine/b.ts', 'src/operations/specs.ts', asType],
   ['host-imports', 'src/host/a.ts', 'src/backends/z.ts'],
+  ['backends-has-an-order', 'src/backends/service-client/a.ts', 'src/backends/service/z.ts', asType],
+  ['service-stands-apart', 'src/lab/compose.ts', 'src/backends/service/z.ts'],
+  ['value-checks-stand-alone', 'src/core/provision/timeout.ts', 'src/core/z.ts'],
   ['host-has-an-order', 'src/host/files/a.ts', 'src/host/git/z.ts'],
   ['backends-imports', 'src/backends/a.ts', 'src/host/ssh/z.ts'],
   ['convert-imports', 'src/convert/a.ts', 'src/ports/z.ts'],
@@ -69,6 +72,7 @@ const planted = [
   ['families-stand-alone', 'src/operations/labs/a.ts', 'src/operations/remote/z.ts'],
   ['families-do-not-dispatch', 'src/operations/labs/b.ts', 'src/operations/call.ts'],
   ['dispatch-is-explicit', 'src/operations/implement.ts', 'src/operations/copies/z.ts'],
+  ['callers-do-no-work', 'src/cli/c.ts', 'src/operations/copies/z.ts'],
   ['only-views-render', 'src/operations/apply/c.ts', 'src/ui/z.ts'],
   ['selection-has-one-entry', 'src/cli/b.ts', 'src/lab/selection/rule.ts'],
   ['core-packages', 'src/core/c.ts', 'fs'],
@@ -90,7 +94,9 @@ test('a planted import breaks each rule', () => {
 
 test('of two directories, at most one may import the other, and a family imports no other', () => {
   const edge = (parent, [from, to]) => [`${parent}/${from}/from.ts`, `${parent}/${to}/to.ts`, asType];
-  const ordered = ['src', 'src/host'].flatMap((parent) => pairsOf(directoriesIn(parent)).map((pair) => [parent, pair]));
+  const ordered = ['src', 'src/host', 'src/backends'].flatMap((parent) =>
+    pairsOf(directoriesIn(parent)).map((pair) => [parent, pair]),
+  );
   const families = pairsOf(directoriesIn('src/operations').filter((name) => name !== 'remote'));
   const { broken } = check([
     ...ordered.map(([parent, pair]) => edge(parent, pair)),

@@ -1,6 +1,5 @@
 // The meaning of a Git URL that starts with `paddock::`.
-import { type Failure, ok, type Result, usageError } from '../../core/errors/result.ts';
-import type { GitRequest } from './git.ts';
+import { type Failure, ok, type Result, usageError } from '../core/errors/result.ts';
 
 export interface GitUrl extends Pick<GitRequest, 'node' | 'path'> {
   /** Null selects the lab of the working directory. */
@@ -28,4 +27,13 @@ export function gitRequest({ node, path, includesWork }: GitUrl, service: GitSer
 export function explainMissingLab({ lab }: GitUrl, failures: readonly Failure[]): readonly Failure[] {
   const hasNoLab = lab === null && ['lab_not_selected', 'no_deployment'].includes(failures[0]?.reason ?? '');
   return hasNoLab ? usageError('this directory has no lab. Name one, as in paddock::LAB').failures : failures;
+}
+
+export interface GitRequest {
+  /** Null selects the control node. */
+  readonly node: string | null;
+  /** A repository in the guest. A relative path starts at the node's first checkout. */
+  readonly path: string;
+  /** `work` is `upload-pack` with the stashes and the uncommitted changes. */
+  readonly service: 'upload-pack' | 'receive-pack' | 'work';
 }
