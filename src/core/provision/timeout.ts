@@ -18,5 +18,7 @@ export function parseTimeout(text: string): number | null {
 
 /** The problem of a value of `--timeout`, as a rule of a spec returns it. */
 export function timeoutProblem(text: string | null): string | false {
-  return text !== null && parseTimeout(text) === null && `--timeout ${text}: expected 1s to 24h, for example 90s, 10m or 2h`;
+  return (
+    text !== null && parseTimeout(text) === null && `--timeout ${text}: expected 1s to 24h, for example 90s, 10m or 2h`
+  );
 }

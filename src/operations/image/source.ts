@@ -12,7 +12,10 @@ export type ImageSource = Pick<OptionsOf<'image import'>, 'arch'> &
   (Pick<ImportRequest, 'file' | 'checksum'> | { readonly url: string; readonly checksum: string });
 
 /** Returns a source that has been read unchanged. */
-export function readSource(request: InputOf<'image import'> | ImageSource, { cwd }: OperationContext): Result<ImageSource> {
+export function readSource(
+  request: InputOf<'image import'> | ImageSource,
+  { cwd }: OperationContext,
+): Result<ImageSource> {
   if (!('source' in request)) return ok(request);
   const { source, name, arch, boot, sha256 } = completeRequest('image import', request);
   const isUrl = /^[a-z][a-z0-9+]*:\/\//i.test(source);
