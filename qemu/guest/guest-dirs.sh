@@ -1,6 +1,7 @@
 # shellcheck shell=dash
 # The upkeep of `guest_dirs`. Each directory has a store on the root disk, below its guest path. Each function is safe to repeat.
 # Global MOUNT_TABLE: the mounts before the first task.
+# Global HAS_REFUSED: set if a task of this upkeep has made Git refuse.
 
 GUEST_DIRS=/var/lib/paddock/guest-dirs
 # A file beside a store lists the tracked empty files that both sides have had. Another exists while Git tracks other files there.
@@ -12,10 +13,12 @@ HOST_VIEW=/run/paddock-tracked
 # Must precede any lookup in a share. The guest drops a mount only when a lookup finds that the host has replaced its directory.
 begin_upkeep() {
   local line
-  MOUNT_TABLE=''
+  MOUNT_TABLE='' HAS_REFUSED=''
   while read -r line; do MOUNT_TABLE="$MOUNT_TABLE $line"; done </proc/self/mountinfo
-  [ ! -e "$GIT_REFUSAL" ] || rm "$GIT_REFUSAL"
 }
+
+# Git can run during an upkeep, so an earlier refusal stays until all tasks have finished.
+end_upkeep() { [ -n "$HAS_REFUSED" ] || [ ! -e "$GIT_REFUSAL" ] || rm "$GIT_REFUSAL"; }
 
 # bind_guest_dir USER PATH
 bind_guest_dir() { make_directory "$GUEST_DIRS$2" "$1" /dev/null && bind_directory "$GUEST_DIRS$2" "$2"; }
@@ -114,8 +117,11 @@ is_same_file() {
   if [ -L "$1" ] || [ -L "$2" ]; then [ "$(readlink "$1")" = "$(readlink "$2")" ]; else diff -rq "$1" "$2" >/dev/null; fi
 }
 
-# refuse_git TEXT: lasts until the next upkeep. Git stops at an invalid value, and prints it.
+# refuse_git TEXT: lasts until an upkeep finds no conflict. Git stops at an invalid value, and prints it.
 refuse_git() {
-  printf '[core]\n\tignoreCase = "paddock: %s"\n' "$(printf %s "$1" | tr '"\\\n' '???')" >"$GIT_REFUSAL"
+  HAS_REFUSED=yes
+  # A rename leaves no moment without the refusal.
+  printf '[core]\n\tignoreCase = "paddock: %s"\n' "$(printf %s "$1" | tr '"\\\n' '???')" >"$GIT_REFUSAL.new" &&
+    mv -f "$GIT_REFUSAL.new" "$GIT_REFUSAL"
   include_git_settings "$GIT_REFUSAL"
 }

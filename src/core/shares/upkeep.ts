@@ -116,7 +116,7 @@ export function worktreeTasks(
 /** Calls the functions of the guest's scripts. Pass its output to `readOutcomes`. */
 export function upkeepScript(user: string, tasks: readonly UpkeepTask[]): string {
   const calls = tasks.map((task) => `${remoteCommand(callOf(user, task))} || printf ' failed'; printf ';'`);
-  return `{ umask 022; flock 8; begin_upkeep\n${calls.join('\n')}\n} 8>/run/paddock-upkeep.lock`;
+  return `{ umask 022; flock 8; begin_upkeep\n${calls.join('\n')}\nend_upkeep; } 8>/run/paddock-upkeep.lock`;
 }
 
 function callOf(user: string, task: UpkeepTask): readonly string[] {
