@@ -16,11 +16,11 @@ test('only the Linux modules mention /proc on the host', () => {
   const inAdvice = ['core/errors/state.ts', 'operations/inspect/adopt.ts'];
   const others = filesMatching(/\/proc\b/u).filter((path) => !aboutGuests.test(path) && !inAdvice.includes(path));
   expect(others).toEqual([
+    'backends/network/routing.ts',
     'backends/process/scope.ts',
     'backends/qemu/host/kvm.ts',
     'backends/qemu/host/linux.ts',
-    'backends/shares/watcher/linux.ts',
-    'backends/switch/routing.ts',
+    'backends/service/watcher/linux.ts',
     'host/system/linux.ts',
   ]);
   expect(filesMatching(/\(Linux only\)/u)).toEqual(expect.arrayContaining(inAdvice));
