@@ -19,7 +19,11 @@ test.each([
   ['a recreate', (ports) => converge(ports, upRequest(oneNode, { command: 'recreate' }))],
   ['a suspend', (ports) => suspend(ports, stateRequest())],
   ['a restart', (ports) => restart(ports, stateRequest())],
-  ['a network fault', (ports) => changeFaults(ports, { kind: 'partition', nodes: ['meta'] }, stateRequest().signal)],
+  [
+    'a network fault',
+    (ports) =>
+      changeFaults(ports, { kind: 'delay', nodes: ['meta'], delayMs: 10, lossPercent: 0 }, stateRequest().signal),
+  ],
 ])('%s is refused while a VM uses multicast, before anything changes', async (_, command) => {
   const { ports, host } = await multicastLab();
   expect(await command(ports)).toMatchObject({ failures: [{ reason: 'network_outdated' }] });
