@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises';
 import { vi } from 'vitest';
 import * as backend from '../../src/backends/qemu/backend.ts';
 import * as processTable from '../../src/backends/qemu/process/process-table.ts';
-import * as service from '../../src/backends/service-client/supervisor.ts';
+import * as service from '../../src/backends/service-client/lab-service.ts';
 import * as supervisor from '../../src/backends/network/lab-switch.ts';
 import { ok } from '../../src/core/errors/result.ts';
 import { labPaths } from '../../src/core/state/paths.ts';

@@ -91,7 +91,14 @@ test.each([
 ])('with the server %s, the first up offers a node that %s', async (remote, kinds) => {
   const { home, shop } = project();
   const commandOptions = { file: null, home: null };
-  const invocation = { cwd: shop, env: { HOME: home }, global: { remote }, arguments: [], commandOptions };
+  const invocation = {
+    cwd: shop,
+    env: { HOME: home },
+    global: { remote },
+    labOptions: { lab: null, remote: remote ?? null },
+    arguments: [],
+    commandOptions,
+  };
   const missing = failure('manifest_not_found', { searchedPaths: [], isExplicit: false });
   expect(await findOffer('up', [missing], invocation as unknown as Invocation)).toMatchObject({
     question: `There is no manifest here. Write paddock.yml with one Ubuntu 24.04 node that ${kinds}, and start it?`,
