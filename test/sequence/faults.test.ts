@@ -27,7 +27,8 @@ test.each(sampleRows(faults.length, faults))('%j', async (fault) => {
     up,
     snapshot('save', 's2'),
     { ...snapshot('clone', 's1'), to: 'b' },
-    snapshot('restore', 's1'),
+    // The model cannot predict the guard's verdict on this restore.
+    { ...snapshot('restore', 's1'), discardWork: true },
     fault,
     on('web', 'recreate', { image: 'base' }),
     on('db', 'recreate', { image: 'base' }),
