@@ -415,7 +415,7 @@ releaseTest(
     guest.lines.length = 0;
     guest.mounts = 1;
     report('mounts');
-    await until('the upkeep', () => scripts('mount_guest_dir dba /src/lab/deps').length > 0, 60_000);
+    await until('the upkeep', () => scripts('mount_guest_dir dba /src/api/deps').length > 0, 60_000);
     rmSync(host('api'), { recursive: true });
     await expect.poll(() => existsSync(host('api/deps')), { timeout: 60_000 }).toBe(true);
   },
