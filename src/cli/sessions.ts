@@ -17,7 +17,7 @@ export async function runSsh(request: OptionsOf<'ssh'>, invocation: Invocation):
 }
 
 export async function runExec(request: OptionsOf<'exec'>, caller: Invocation): Promise<CommandResult> {
-  const invocation = { ...caller, ...readingStateOnce(caller) };
+  const invocation = readingStateOnce(caller);
   if (request.command.length === 0)
     return perform('refuse missing command', { node: request.node, asGuestCommand: caller.asGuestCommand }, invocation);
   const values = await readEnvironment('exec', request, invocation);

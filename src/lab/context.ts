@@ -79,7 +79,7 @@ export async function withPorts<T>(
  * Answers the engine's first read of the state with the read that resolved the group names. Not for an operation that
  * changes the lab, because its first read may be under the lock.
  */
-export function readingStateOnce(context: OperationContext): OperationContext {
+export function readingStateOnce<Context extends OperationContext>(context: Context): Context {
   // A second layer would answer the engine's second read with the same state.
   if (context.readsStateOnce === true) return context;
   let earlier: ReturnType<StateStore['read']> | undefined;

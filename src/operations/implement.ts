@@ -89,7 +89,7 @@ function withLab<Value>(name: CallName, work: LabWork<Value>) {
   const { changes, fields, reportedAs: command = name } = specs[name];
   const names = fields['node']?.names;
   return async ({ nodes, ...request }: Request, caller: CallContext): Promise<Result<Value>> => {
-    const context = changes === 'nothing' || changes === 'guest' ? { ...caller, ...readingStateOnce(caller) } : caller;
+    const context = changes === 'nothing' || changes === 'guest' ? readingStateOnce(caller) : caller;
     const scope = await selectNodes({ nodes }, context);
     if (!scope.ok) return scope;
     const resolved = { ...request, scope: scope.value, signal: context.signal };
